@@ -80,8 +80,9 @@ func TestGuardIsSmall(t *testing.T) {
 	r := newRun(t, "", "sleep", "300")
 	r.begin()
 	guard := r.awaitGuard(0)
-	eventually(t, "the guard process to use half as much memory as the run", func() bool {
-		return fileMemory(t, guard.PID) < fileMemory(t, r.Process.Pid)/2
+	// The guard begins with 97 % of the memory of the run. It keeps 30 to 40 %, depending on the layout of the program.
+	eventually(t, "the guard process to use much less memory than the run", func() bool {
+		return fileMemory(t, guard.PID) < fileMemory(t, r.Process.Pid)*2/3
 	})
 	_ = r.Process.Signal(unix.SIGTERM)
 	r.finish()

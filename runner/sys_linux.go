@@ -66,21 +66,31 @@ func RestoreSuspend(suspend chan os.Signal) {
 // ones could otherwise lose its guard and live on.
 func avoidOOMKiller() {
 	_ = os.WriteFile("/proc/self/oom_score_adj", []byte("-1000"), 0) // needs CAP_SYS_RESOURCE
+	for _, part := range unchangedParts() { // all at the end, since each function that runs maps its code again
+		_, _, _ = unix.RawSyscall(unix.SYS_MADVISE, part.begin, part.end-part.begin, unix.MADV_DONTNEED)
+	}
+}
+
+// addressRange is a part of the memory of this process.
+type addressRange struct{ begin, end uintptr }
+
+// unchangedParts returns the read-only memory that is the same as in the program's file. The kernel can map it again
+// when it is used.
+func unchangedParts() (parts []addressRange) {
 	maps, _ := os.ReadFile("/proc/self/smaps")
-	var begin, end uintptr // of a part of the program's file
+	var part addressRange
+	readOnlyFile := false
 	for line := range bytes.Lines(maps) {
 		switch first := line[0]; {
 		case '0' <= first && first <= '9' || 'a' <= first && first <= 'f': // other lines begin with a word
 			var access string
-			_, _ = fmt.Sscanf(string(line), "%x-%x %s", &begin, &end, &access)
-			if !strings.HasPrefix(access, "r-") || !bytes.Contains(line, []byte(" /")) {
-				end = begin
-			}
-		case bytes.HasPrefix(line, []byte("Anonymous:")) && bytes.HasSuffix(line, []byte(" 0 kB\n")) && begin < end:
-			// Nothing here differs from the file, so the kernel maps it again when it is used.
-			_, _, _ = unix.RawSyscall(unix.SYS_MADVISE, begin, end-begin, unix.MADV_DONTNEED)
+			_, _ = fmt.Sscanf(string(line), "%x-%x %s", &part.begin, &part.end, &access)
+			readOnlyFile = strings.HasPrefix(access, "r-") && bytes.Contains(line, []byte(" /"))
+		case readOnlyFile && bytes.HasPrefix(line, []byte("Anonymous:")) && bytes.HasSuffix(line, []byte(" 0 kB\n")):
+			parts = append(parts, part)
 		}
 	}
+	return parts
 }
 
 // runFirst lets a guard process run before all others, which only root may do. It is alone in its group. Linux may also
