@@ -154,12 +154,12 @@ func (w *watcher) kill(now, end boottime.Instant) bool {
 	if len(left) == 0 {
 		return true
 	}
+	w.reportRefused(w.tree.kill())
 	if reached(now, end) {
 		w.result.Left = left
 		w.reportOn(left, Event{Kind: Remaining})
 		return true
 	}
-	w.reportRefused(w.tree.kill())
 	return false
 }
 

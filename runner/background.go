@@ -73,7 +73,7 @@ func (l *loop) checkBackground() bool {
 		if l.spec.Background == Ignore {
 			return true
 		}
-		if l.group.exists() && !l.group.alive() && !l.hasChildren() {
+		if (l.sharesGroup || !l.group.alive()) && !l.hasChildren() {
 			return true // the usual end, and a cheap one
 		}
 	}

@@ -178,11 +178,24 @@ func (w *guardProcess) awaitParentEnd() {
 	}
 }
 
-// killAll kills until nothing but zombies is left.
+// search returns a list in which the guard looks for processes of the command.
+type search func() ([]proc.Process, error)
+
+// family is the quick search. It finds everything while the parent lives, since the parent adopts orphans.
+func (w *guardProcess) family() ([]proc.Process, error) {
+	if w.orphan {
+		return proc.Family(append(proc.InGroup(w.group.id), w.orders.pid)...)
+	}
+	return proc.Family(w.orders.parent, w.orders.pid)
+}
+
+// killAll kills until nothing but zombies is left. Only a list of all processes shows the daemons. That takes long on a
+// large machine, so killAll kills the other processes first.
 func (w *guardProcess) killAll() {
+	w.kill(w.family)
 	for {
 		switch {
-		case !w.nothingLeft():
+		case !w.nothingLeft(proc.List):
 		case w.group.exists() && w.group.hidden():
 			time.Sleep(resumeLimit) // wait for processes that we may neither kill nor see
 		default:
@@ -195,7 +208,7 @@ func (w *guardProcess) killAll() {
 // killLate kills what is left when the parent has missed the deadline. It then waits for a
 // message or for a process to end.
 func (w *guardProcess) killLate() {
-	if !w.nothingLeft() {
+	if !w.nothingLeft(w.family) {
 		return
 	}
 	if w.parentMayStart() {
@@ -211,7 +224,7 @@ func (w *guardProcess) parentMayStart() bool {
 	if err != nil || !parent.Stopped || w.orders.pid != 0 {
 		return false
 	}
-	list, err := proc.List()
+	list, err := w.family()
 	return err == nil && !slices.ContainsFunc(list, func(p proc.Process) bool {
 		return p.PPID == w.orders.parent && p.PID != os.Getpid() && p.Start >= w.orders.since
 	})
@@ -219,17 +232,12 @@ func (w *guardProcess) parentMayStart() bool {
 
 // nothingLeft kills what is left, and reports whether there was nothing. It checks twice, and again after processes have
 // loaded their programs, since they show no environment before.
-func (w *guardProcess) nothingLeft() bool {
-	if w.stopped = w.mayStop(); w.stopped {
-		w.signalGroup(unix.SIGSTOP) // before the slower search
-	}
-	killed := w.killTargets()
-	w.signalGroup(unix.SIGKILL)
-	if killed {
+func (w *guardProcess) nothingLeft(find search) bool {
+	if w.awaitVictims(w.kill(find)) {
 		return false
 	}
 	time.Sleep(lookAgain)
-	if w.killTargets() {
+	if w.awaitVictims(w.kill(find)) {
 		return false
 	}
 	if len(w.loading) == 0 || w.looks == maxLooks {
@@ -266,7 +274,7 @@ func (w *guardProcess) mayStop() bool {
 	if os.Geteuid() == 0 {
 		return true
 	}
-	list, err := proc.List()
+	list, err := w.family()
 	return err == nil && !slices.ContainsFunc(list, func(p proc.Process) bool { return p.PGID == w.group.id && watchedByOther(p) })
 }
 
@@ -276,11 +284,21 @@ func (w *guardProcess) signalGroup(sig syscall.Signal) {
 	}
 }
 
-// killTargets kills what is left and waits for its end, even if we may not kill it. It returns false if nothing was left.
-func (w *guardProcess) killTargets() bool {
-	victims := w.victims()
+// kill sends SIGKILL to the processes of the command that a search finds, and returns them.
+func (w *guardProcess) kill(find search) []proc.Process {
+	w.stopped = w.group.exists() && w.mayStop()
+	if w.stopped {
+		w.signalGroup(unix.SIGSTOP) // before the slower search
+	}
+	victims := w.victims(find)
 	signalAll(unix.SIGKILL, victims...)
+	w.signalGroup(unix.SIGKILL)
 	w.tree.killed = victims
+	return victims
+}
+
+// awaitVictims waits for the end of processes, even if we may not kill them. It returns false if all had ended already.
+func (w *guardProcess) awaitVictims(victims []proc.Process) bool {
 	var handles []handle
 	for _, p := range victims {
 		if len(handles) == mostHandles {
@@ -309,9 +327,9 @@ func (w *guardProcess) killTargets() bool {
 const mostHandles = 16
 
 // victims returns the processes to kill.
-func (w *guardProcess) victims() []proc.Process {
+func (w *guardProcess) victims(find search) []proc.Process {
 	if !w.orders.tree {
-		return w.targets()
+		return w.targets(find)
 	}
 	if w.orphan {
 		w.tree.keeper = 0 // it has ended, and another process may get its number

@@ -56,7 +56,7 @@ func (l *loop) hasOtherGuard() bool { return false }
 
 func isNested(proc.Process) bool { return false }
 
-func (w *guardProcess) targets() []proc.Process { return w.known() }
+func (w *guardProcess) targets(search) []proc.Process { return w.known() }
 
 func living(list []proc.Process) []proc.Process { return list }
 

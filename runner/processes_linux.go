@@ -3,12 +3,10 @@ package runner
 import (
 	"bytes"
 	"errors"
-	"fmt"
 	"maps"
 	"os"
 	"slices"
 	"strconv"
-	"strings"
 
 	"golang.org/x/sys/unix"
 
@@ -42,7 +40,7 @@ func ownChildren() map[int]bool {
 		return nil // the usual case, and a cheap one
 	}
 	children := map[int]bool{}
-	list, _ := proc.List()
+	list, _ := proc.Family(os.Getpid())
 	for _, p := range list {
 		if p.PPID == os.Getpid() {
 			children[p.PID] = true
@@ -57,13 +55,12 @@ func (l *loop) hasChildren() bool {
 	// The kernel lists children by thread. This thread started the command, and the first
 	// thread of the process adopts orphans.
 	for _, thread := range []int{os.Getpid(), unix.Gettid()} {
-		// After a look into /proc/self/task/THREAD, the kernel needs up to 5 ms more to remove this process.
-		text, err := os.ReadFile(fmt.Sprintf("/proc/%d/task/%[1]d/children", thread))
+		children, err := proc.Children(thread)
 		if err != nil {
 			return true // the kernel was built without this
 		}
-		for _, field := range strings.Fields(string(text)) {
-			if pid, _ := strconv.Atoi(field); !l.guard.is(pid) && !l.earlierChildren[pid] {
+		for _, pid := range children {
+			if !l.guard.is(pid) && !l.earlierChildren[pid] {
 				return true
 			}
 		}
@@ -77,7 +74,7 @@ func (l *loop) hasOtherGuard() bool {
 	if !l.hasChildren() {
 		return false // the usual case, and a cheap one
 	}
-	list, _ := proc.List()
+	list, _ := proc.Family(os.Getpid())
 	return slices.ContainsFunc(list, func(p proc.Process) bool {
 		return p.PPID == os.Getpid() && !p.Zombie && !l.guard.is(p.PID) && !l.earlierChildren[p.PID] && isGuard(p)
 	})
@@ -87,7 +84,7 @@ func (l *loop) hasOtherGuard() bool {
 // Because this process is a subreaper, they include processes whose parents have ended. It
 // skips the descendants of a process for which leave returns true, but not the process.
 func (l *loop) descendants(leave func(proc.Process) bool) ([]proc.Process, error) {
-	list, err := proc.List()
+	list, err := proc.Family(os.Getpid())
 	if err != nil {
 		return nil, err
 	}
@@ -107,11 +104,11 @@ func living(list []proc.Process) []proc.Process {
 }
 
 // targets returns the processes that the guard must kill, with their descendants. If the parent is alive but late,
-// those are its descendants. If it has ended, they are the command and its group. In both cases every process with
-// the mark is one. After the end of the parent, targets stops them all with SIGSTOP: once a process was killed,
-// nobody can tell which ones it had started.
-func (w *guardProcess) targets() []proc.Process {
-	list, err := proc.List()
+// those are its descendants. If it has ended, they are the command and its group. Every process with the mark is a
+// target too, if the search finds it. After the end of the parent, targets stops them all with SIGSTOP: once a process
+// was killed, nobody can tell which ones it had started.
+func (w *guardProcess) targets(find search) []proc.Process {
+	list, err := find()
 	if err != nil {
 		return w.known()
 	}

@@ -127,13 +127,13 @@ func (l *loop) killRound() bool {
 	if len(left) == 0 && l.exited {
 		return true
 	}
+	l.sendTo(left, unix.SIGKILL)
 	deadline, stop, _ := l.limits()
 	if reached(boottime.Now(), earliest(deadline.end, stop.end)) {
 		l.stop.left = left
 		l.reportOn(left, Event{Kind: Remaining})
 		return true
 	}
-	l.sendTo(left, unix.SIGKILL)
 	l.backoff = min(2*l.backoff, time.Second)
 	return false
 }

@@ -34,7 +34,7 @@ func newTree(root proc.Process, keeper int) processTree {
 
 // alive returns the living members, and remembers new ones.
 func (t *processTree) alive() []proc.Process {
-	list, err := proc.List()
+	list, err := proc.Family(slices.AppendSeq(proc.InGroup(t.root.PID), maps.Keys(t.members))...)
 	if err != nil {
 		return t.aliveWithoutList()
 	}
@@ -43,6 +43,9 @@ func (t *processTree) alive() []proc.Process {
 		all[p.PID] = p
 	}
 	for _, p := range list {
+		if _, done := found[p.PID]; done {
+			continue
+		}
 		if m, known := t.members[p.PID]; known && m.Start == p.Start || t.orphaned(p, all) {
 			found[p.PID] = p
 			for _, d := range proc.Descendants(list, p.PID, nil) {

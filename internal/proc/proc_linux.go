@@ -35,26 +35,37 @@ func List() ([]Process, error) {
 	if !ours() {
 		return nil, errForeign()
 	}
-	dir, err := os.Open("/proc")
-	if err != nil {
-		return nil, err
-	}
-	defer dir.Close()
-	names, err := dir.Readdirnames(-1)
+	pids, err := numbersIn("/proc")
 	if err != nil {
 		return nil, err
 	}
 	var list []Process
-	for _, name := range names {
-		pid, err := strconv.Atoi(name)
-		if err != nil {
-			continue
-		}
+	for _, pid := range pids {
 		if p, err := Get(pid); err == nil {
 			list = append(list, p)
 		}
 	}
 	return list, nil
+}
+
+// numbersIn returns the entries of a directory whose names are numbers.
+func numbersIn(path string) ([]int, error) {
+	dir, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer dir.Close()
+	names, err := dir.Readdirnames(-1)
+	return numbers(names), err
+}
+
+func numbers(words []string) (list []int) {
+	for _, word := range words {
+		if n, err := strconv.Atoi(word); err == nil {
+			list = append(list, n)
+		}
+	}
+	return list
 }
 
 // Get returns one process.

@@ -38,3 +38,9 @@ func Name(int) string { return "" }
 
 // Write is not supported here.
 func Write(int, int, []byte) (int, error) { return 0, errors.ErrUnsupported }
+
+// Family fails, like List.
+func Family(...int) ([]Process, error) { return List() }
+
+// InGroup returns nothing, since this system cannot list processes.
+func InGroup(int) []int { return nil }
