@@ -71,11 +71,8 @@ func (c *Command) watch(started chan<- error) {
 	if deadline, _, asked := w.limits(); asked || w.killing || reached(boottime.Now(), deadline.kill) {
 		w.tree.wakeAncestorsAtEnd() // also if the guard process was faster
 	}
-	if c.result = w.result; len(c.result.Left) == 0 {
-		c.guard.dismiss()
-		defer c.guard.reap()
-	}
-	close(c.events)
+	c.result = w.result
+	c.finish()
 }
 
 // start returns when the guard process knows the process.
@@ -90,8 +87,6 @@ func (w *watcher) start() error {
 		}
 	}
 	if err != nil {
-		w.guard.dismiss()
-		w.guard.reap()
 		return err
 	}
 	signal.Notify(w.children, unix.SIGCHLD)

@@ -43,7 +43,7 @@ type Guard struct {
 	socket    int // our end of the connection to it
 	started   boottime.Instant
 	pause     time.Duration // from started to the next start, at least
-	dismissed bool          // start no more guard processes
+	dismissed bool          // the orders stay empty
 }
 
 // StartGuard begins to create everything that is needed to stop a command: the guard
@@ -80,12 +80,12 @@ func (g *Guard) Await() error {
 	return g.prepareErr
 }
 
-// Close ends the guard process if no command was started with it.
+// Close ends the guard process, unless processes of the command are left. Call it after the release of the lock: the end
+// of a process would delay the next holder by half a millisecond.
 func (g *Guard) Close() {
 	<-g.prepared
 	if g.orders.parent == 0 {
-		g.dismiss()
-		g.reap()
+		g.end()
 	}
 }
 
@@ -130,10 +130,7 @@ func (g *Guard) start() error {
 
 // restart replaces the guard process before a command was started.
 func (g *Guard) restart() error {
-	if g.pid != 0 {
-		_ = unix.Kill(g.pid, unix.SIGKILL)
-		g.reap()
-	}
+	g.end()
 	if err := g.start(); err != nil {
 		return guardError(err)
 	}
@@ -228,6 +225,9 @@ func (g *Guard) command(o orders, keepOpen []*os.File) error {
 func (g *Guard) tell(change func(*orders)) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	if g.dismissed {
+		return
+	}
 	change(&g.orders)
 	if g.pid == 0 {
 		return // the next guard process will read them when it starts
@@ -265,7 +265,7 @@ func (g *Guard) write(fds []int) error {
 func (g *Guard) replaceAt() boottime.Instant {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.dismissed || g.pid != 0 {
+	if g.pid != 0 {
 		return 0
 	}
 	return g.started.Add(g.pause)
@@ -298,20 +298,15 @@ func (g *Guard) reapEnded() {
 	}
 }
 
-// dismiss ends the guard process once nothing of the command is left. It kills the process,
-// which would otherwise take a moment to end while the next command starts.
+// dismiss tells the guard process that nothing of the command is left. The process kills nothing afterwards.
 func (g *Guard) dismiss() {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.dismissed = true
-	if g.pid != 0 {
-		_ = unix.Kill(g.pid, unix.SIGKILL) // it is still our child
-	}
+	g.tell(func(o *orders) { *o, g.dismissed = orders{}, true })
 }
 
-// reap waits for the end of a guard process that was dismissed.
-func (g *Guard) reap() {
+// end kills the guard process, and waits for its end.
+func (g *Guard) end() {
 	if g.pid != 0 {
+		_ = unix.Kill(g.pid, unix.SIGKILL) // it is still our child
 		_, _ = unix.Wait4(g.pid, nil, 0, nil)
 		g.reaped(g.pid)
 	}

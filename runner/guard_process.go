@@ -98,7 +98,7 @@ func (w *guardProcess) run() {
 		}
 		switch {
 		case w.orphan && w.orders.parent == 0:
-			return // no command was started
+			return // no command was started, or it has ended
 		case w.orphan:
 			w.awaitParentEnd()
 			w.killAll()

@@ -70,6 +70,7 @@ type miniFlags struct {
 	spec                                        Spec
 	killIn, renew, stopAfter, stopKill, stopEnd time.Duration
 	keep, log                                   string
+	crash                                       bool
 }
 
 func parseMini(args []string) *miniFlags {
@@ -79,6 +80,7 @@ func parseMini(args []string) *miniFlags {
 	f.StringVar(&m.log, "log", os.DevNull, "")
 	f.StringVar(&m.spec.Mark, "mark", "", "")
 	f.StringVar(&m.keep, "keep", "", "file to lock")
+	f.BoolVar(&m.crash, "crash", false, "after Wait, set a past deadline and exit without closing the guard")
 	f.DurationVar(&m.spec.Grace, "grace", time.Minute, "")
 	f.DurationVar(&m.spec.MaxRun, "max-run", 0, "")
 	f.StringVar(&background, "survivors", "wait", "")
@@ -144,6 +146,8 @@ func mini(args []string) int {
 		m.spec.Kill = in(patience) // a busy machine may take long to start the command
 	}
 	m.write(record{Start: true})
+	m.spec.Guard = StartGuard()
+	defer m.spec.Guard.Close()
 	c, err := Start(m.spec)
 	if err != nil {
 		return m.failed(err)
@@ -152,6 +156,10 @@ func mini(args []string) int {
 	m.schedule(c)
 	r := c.Wait()
 	m.write(record{Result: &r})
+	if m.crash {
+		c.SetDeadline(boottime.Now(), 0)
+		os.Exit(1)
+	}
 	if r.DieBy != 0 {
 		Die(r.DieBy)
 	}

@@ -166,6 +166,16 @@ func TestKilledRunLeavesNoDaemon(t *testing.T) {
 	}
 }
 
+// The guard process still exists while dlock releases the lock. A crash at that time must not cost the daemons of a command
+// that has ended normally.
+func TestCrashAfterTheCommandKillsNothing(t *testing.T) {
+	r := newRun(t, "-crash", "sh", "-c", "setsid sleep 301 &")
+	r.begin()
+	r.finish()
+	eventually(t, "the end of the guard process", r.lockable)
+	r.has("sleep 301")
+}
+
 // Programs such as "su - USER" clear the environment and leave the session. They are not daemons: their parent waits.
 func TestKilledRunLeavesNoProcessWithoutEnvironment(t *testing.T) {
 	for _, start := range []string{"env -i setsid -w ", "timeout 100 env -i "} {

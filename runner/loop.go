@@ -51,13 +51,15 @@ func (c *Command) run(started chan<- error) {
 		l.sleep()
 	}
 	c.result = l.outcome()
-	if len(c.result.Left) > 0 {
-		close(c.events) // the guard process continues to kill after our end
-		return
+	c.finish()
+}
+
+// finish makes Wait return. If processes are left, the guard process continues to kill them after this process has ended.
+func (c *Command) finish() {
+	if len(c.result.Left) == 0 {
+		c.guard.dismiss()
 	}
-	c.guard.dismiss()
 	close(c.events)
-	c.guard.reap() // the caller need not wait for this
 }
 
 // start starts the command. Everything that is needed to stop the command exists before.
@@ -65,8 +67,6 @@ func (l *loop) start() error {
 	l.earlierChildren = l.guard.earlierChildren
 	l.spec.Signals.Await() // a signal that ended this process now would delay the release
 	if err := l.prepareGuard(orders{parent: os.Getpid(), group: !l.sharesGroup, mark: l.spec.Mark}); err != nil {
-		l.guard.dismiss()
-		l.guard.reap()
 		return err
 	}
 	pid, err := 0, ErrLate
@@ -74,8 +74,6 @@ func (l *loop) start() error {
 		pid, err = startCommand(l.spec, l.guard.inherited, &syscall.SysProcAttr{Setpgid: !l.sharesGroup})
 	}
 	if err != nil {
-		l.guard.dismiss()
-		l.guard.reap()
 		return err
 	}
 	l.pid = pid

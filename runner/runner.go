@@ -35,7 +35,7 @@ type Spec struct {
 	KeepOpen []*os.File
 	// Signals are read until the command is over.
 	Signals *Signals
-	// Guard comes from StartGuard. Start calls StartGuard if it is nil.
+	// Guard comes from StartGuard. The caller closes it.
 	Guard *Guard
 
 	Grace      time.Duration    // from SIGTERM to SIGKILL
@@ -113,9 +113,6 @@ var ErrLate = errors.New("the deadline came before the command could start")
 // kills this process if it is stopped just before it would start a command, and is still
 // stopped at the deadline.
 func Start(spec Spec) (*Command, error) {
-	if spec.Guard == nil {
-		spec.Guard = StartGuard()
-	}
 	c := &Command{
 		spec:        spec,
 		guard:       spec.Guard,
@@ -131,6 +128,7 @@ func Start(spec Spec) (*Command, error) {
 		go c.run(started)
 	}
 	if err := <-started; err != nil {
+		c.guard.dismiss()
 		return nil, err
 	}
 	return c, nil
