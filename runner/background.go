@@ -78,7 +78,7 @@ func (l *loop) checkBackground() bool {
 		}
 	}
 	if !l.reaped && !reached(boottime.Now(), l.reportAt) && slices.ContainsFunc(l.background, unchanged) {
-		return false // cheaper than a list of all processes
+		return false // cheaper than a search for all descendants
 	}
 	l.reaped = false
 	l.background = l.alive(l.stop.scope)

@@ -181,7 +181,8 @@ func (w *guardProcess) awaitParentEnd() {
 // search returns a list in which the guard looks for processes of the command.
 type search func() ([]proc.Process, error)
 
-// family is the quick search. It finds everything while the parent lives, since the parent adopts orphans.
+// family is the quick search. While the parent lives, it finds orphans too, since the parent adopts them. Afterwards it
+// finds only the command, its group and their descendants.
 func (w *guardProcess) family() ([]proc.Process, error) {
 	if w.orphan {
 		return proc.Family(append(proc.InGroup(w.group.id), w.orders.pid)...)
@@ -189,10 +190,10 @@ func (w *guardProcess) family() ([]proc.Process, error) {
 	return proc.Family(w.orders.parent, w.orders.pid)
 }
 
-// killAll kills until nothing but zombies is left. Only a list of all processes shows the daemons. That takes long on a
-// large machine, so killAll kills the other processes first.
+// killAll kills until nothing but zombies is left. Only a list of all processes shows the orphans outside the command's
+// group. That takes long on a large machine, so killAll first stops the other processes with SIGSTOP.
 func (w *guardProcess) killAll() {
-	w.kill(w.family)
+	w.victims(w.family)
 	for {
 		switch {
 		case !w.nothingLeft(proc.List):
@@ -286,10 +287,6 @@ func (w *guardProcess) signalGroup(sig syscall.Signal) {
 
 // kill sends SIGKILL to the processes of the command that a search finds, and returns them.
 func (w *guardProcess) kill(find search) []proc.Process {
-	w.stopped = w.group.exists() && w.mayStop()
-	if w.stopped {
-		w.signalGroup(unix.SIGSTOP) // before the slower search
-	}
 	victims := w.victims(find)
 	signalAll(unix.SIGKILL, victims...)
 	w.signalGroup(unix.SIGKILL)
@@ -326,8 +323,12 @@ func (w *guardProcess) awaitVictims(victims []proc.Process) bool {
 // mostHandles leaves room below the limit on open files.
 const mostHandles = 16
 
-// victims returns the processes to kill.
+// victims returns the processes to kill. After the end of the parent, it also stops them with SIGSTOP.
 func (w *guardProcess) victims(find search) []proc.Process {
+	w.stopped = w.group.exists() && w.mayStop()
+	if w.stopped {
+		w.signalGroup(unix.SIGSTOP) // before the slower search
+	}
 	if !w.orders.tree {
 		return w.targets(find)
 	}

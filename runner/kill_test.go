@@ -194,6 +194,21 @@ func TestKilledRunLeavesNoProcessWithoutEnvironment(t *testing.T) {
 	}
 }
 
+// A daemon may end as soon as the command is dead. The guard must find the children of the daemon before.
+func TestKilledRunLeavesNoChildOfADaemon(t *testing.T) {
+	worker := unique("sleep 301")
+	r := newRun(t, "", "sh", "-c", "sleep 300 | setsid -f sh -c 'env -i "+worker+" & cat'")
+	r.begin()
+	r.has("cat")
+	eventually(t, worker, func() bool { return running(worker) })
+	_ = r.Process.Kill()
+	eventually(t, "the lock", r.lockable)
+	if left := find(worker); len(left) > 0 {
+		t.Error("the child of the daemon still runs")
+		signalAll(unix.SIGKILL, left...)
+	}
+}
+
 // su and sudo run as root. They stop themselves when their child is stopped, and an unprivileged guard could not
 // continue them.
 func TestKilledRunLeavesNoStoppedSu(t *testing.T) {

@@ -49,8 +49,8 @@ func ownChildren() map[int]bool {
 	return children
 }
 
-// hasChildren reports whether there are children that belong to the command. It does not list
-// all processes, and may return true by mistake.
+// hasChildren reports whether there are children that belong to the command. It does not search
+// for their descendants, and may return true by mistake.
 func (l *loop) hasChildren() bool {
 	// The kernel lists children by thread. This thread started the command, and the first
 	// thread of the process adopts orphans.

@@ -12,33 +12,18 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Family returns a list that contains the roots and their descendants, and may contain other processes. Like List, it is
-// not a snapshot. Unlike List, it does not get slower with each process of the machine.
+// Family returns a list that contains the roots and their descendants, and may contain other processes. Like List, it can
+// miss processes that start meanwhile. Unlike List, it does not get slower with each process of the machine.
 //
-// It follows the kernel's lists of children (proc_tid_children(5)). It calls List if the kernel does not have these, or if
-// the family has so many threads that List is faster.
+// It follows the kernel's lists of children (proc_tid_children(5)). It calls List if it cannot read these, or if the
+// family is so large that List is faster.
 func Family(roots ...int) ([]Process, error) {
-	if !ours() || !listsChildren() {
-		return List()
-	}
 	f := family{seen: map[int]bool{}}
-	f.add(roots)
-	// When a process ends, its children move to a list that may have been read already. So read all lists again until
-	// they show no new process.
-	for range maxPasses {
-		before := len(f.seen)
-		if !f.addChildren() {
-			return List()
-		}
-		if len(f.seen) == before {
-			break
-		}
+	if ours() && listsChildren() && f.search(roots) {
+		return f.list, nil
 	}
-	return f.list, nil
+	return List()
 }
-
-// maxPasses ends the search in a family that starts new processes all the time.
-const maxPasses = 4
 
 // listsChildren reports whether the kernel was built with CONFIG_PROC_CHILDREN.
 var listsChildren = sync.OnceValue(func() bool {
@@ -46,13 +31,43 @@ var listsChildren = sync.OnceValue(func() bool {
 	return err == nil
 })
 
-// family is the state of a search.
+const (
+	maxPasses = 4   // ends the search in a family that starts new processes all the time
+	fewReads  = 500 // take some milliseconds
+)
+
+// family is the state of a search. Its methods return false if the caller must use List.
 type family struct {
-	list []Process
-	seen map[int]bool
+	list      []Process
+	seen      map[int]bool
+	reads     int // of files and directories
+	listReads int // that List would need, or 0 if they were not counted yet
 }
 
-func (f *family) add(pids []int) {
+// search reads all lists of children again until they show no new process. When a process ends, its children move to a
+// list that may have been read already.
+func (f *family) search(roots []int) bool {
+	if !f.add(roots) {
+		return false
+	}
+	for range maxPasses {
+		before := len(f.seen)
+		for i := 0; i < len(f.list); i++ { // the list grows
+			if p := f.list[i]; !p.Zombie && !f.addChildren(p.PID) {
+				return false
+			}
+		}
+		if len(f.seen) == before {
+			break
+		}
+	}
+	return true
+}
+
+func (f *family) add(pids []int) bool {
+	if !f.spend(len(pids)) {
+		return false
+	}
 	for _, pid := range pids {
 		if f.seen[pid] {
 			continue
@@ -60,44 +75,38 @@ func (f *family) add(pids []int) {
 		f.seen[pid] = true
 		if p, err := Get(pid); err == nil {
 			f.list = append(f.list, p)
-		}
-	}
-}
-
-// addChildren adds the children of all processes, including those that it adds. It returns false if the caller must use List.
-func (f *family) addChildren() bool {
-	budget := max(fewThreads, processCount())
-	for i := 0; i < len(f.list); i++ {
-		threads, err := numbersIn("/proc/" + strconv.Itoa(f.list[i].PID) + "/task")
-		budget -= len(threads)
-		if budget < 0 || unreadable(err) {
-			return false
-		}
-		for _, thread := range threads {
-			children, err := Children(thread)
-			if unreadable(err) {
-				return false
-			}
-			f.add(children)
+		} else if exists(pid) {
+			return false // it is hidden (hidepid in proc(5)), but its descendants may be visible
 		}
 	}
 	return true
 }
 
-// unreadable reports whether err has another cause than the end of a process, for example a security policy.
-func unreadable(err error) bool {
-	return err != nil && !errors.Is(err, os.ErrNotExist) && !errors.Is(err, unix.ESRCH)
+func (f *family) addChildren(pid int) bool {
+	threads, err := numbersIn("/proc/" + strconv.Itoa(pid) + "/task")
+	if err != nil && exists(pid) || !f.spend(1+len(threads)) {
+		return false
+	}
+	for _, thread := range threads {
+		children, err := Children(thread)
+		if errors.Is(err, os.ErrPermission) || !f.add(children) {
+			return false
+		}
+	}
+	return true
 }
 
-// fewThreads is a number of threads whose children can be read within milliseconds.
-const fewThreads = 200
-
-// processCount returns roughly the number of processes of the machine. Each one counts as a link to /proc.
-func processCount() int {
-	var st unix.Stat_t
-	_ = unix.Stat("/proc", &st)
-	return int(st.Nlink)
+// spend counts n more reads, and reports whether the search is still cheap.
+func (f *family) spend(n int) bool {
+	f.reads += n
+	if f.reads > fewReads && f.listReads == 0 {
+		all, _ := numbersIn("/proc")
+		f.listReads = len(all)
+	}
+	return f.reads <= max(fewReads, f.listReads)
 }
+
+func exists(pid int) bool { return pid > 0 && unix.Kill(pid, 0) != unix.ESRCH }
 
 // Children returns the processes that a thread has started or adopted.
 func Children(thread int) ([]int, error) {
@@ -108,7 +117,7 @@ func Children(thread int) ([]int, error) {
 
 // InGroup returns the visible members of a process group. It reads no file of any process, and so is much faster than List.
 func InGroup(group int) []int {
-	if !ours() || group == 0 {
+	if !ours() || group == 0 || unix.Kill(-group, 0) == unix.ESRCH {
 		return nil
 	}
 	pids, _ := numbersIn("/proc")
