@@ -44,11 +44,11 @@ func guardMain() (isGuard bool) {
 		signal.Notify(received, endingSignals...)
 		go reportSignals(received)
 		createThreads(guardThreads)
-		_, _ = proc.Get(os.Getpid()) // opens what the Go runtime needs to read files
+		// ps would show "exe". The first file also makes the Go runtime open the descriptors that it needs for files.
+		_ = os.WriteFile("/proc/self/comm", []byte(guardName), 0)
 		tellParent(0)
 		// The first time takes a millisecond, which a command need not wait for.
 		_, _ = parseOrders(string(orders{}.line()))
-		_ = os.WriteFile("/proc/self/comm", []byte(guardName), 0) // ps would show "exe"
 		new(guardProcess).run()
 	}()
 	<-done

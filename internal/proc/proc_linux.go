@@ -73,19 +73,30 @@ func Get(pid int) (Process, error) {
 	if !ours() {
 		return Process{}, errForeign()
 	}
-	stat, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
+	// List calls this for each process. os.ReadFile would need ten system calls instead of three.
+	fd, err := unix.Open("/proc/"+strconv.Itoa(pid)+"/stat", unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	if err != nil {
-		return Process{}, err
+		return Process{}, fmt.Errorf("process %d: %w", pid, err)
 	}
-	return parseStat(pid, stat)
+	defer unix.Close(fd)
+	var stat [2048]byte // the kernel writes 52 fields in one piece
+	n, err := unix.Read(fd, stat[:])
+	if err != nil {
+		return Process{}, fmt.Errorf("process %d: %w", pid, err)
+	}
+	return parseStat(pid, stat[:n])
 }
 
 // parseStat parses /proc/PID/stat. The second field is the command's name in brackets, and may
 // contain spaces and brackets (proc_pid_stat(5)).
 func parseStat(pid int, stat []byte) (Process, error) {
 	end := bytes.LastIndexByte(stat, ')')
-	fields := bytes.Fields(stat[end+1:])
-	if end < 0 || len(fields) < 24 {
+	var fields [24][]byte // the first ones after the name
+	rest := bytes.TrimSpace(stat[end+1:])
+	for i := range fields {
+		fields[i], rest, _ = bytes.Cut(rest, []byte(" "))
+	}
+	if end < 0 || len(fields[0]) == 0 || len(fields[23]) == 0 {
 		return Process{}, fmt.Errorf("process %d: cannot read its state", pid)
 	}
 	ppid, err1 := strconv.Atoi(string(fields[1]))

@@ -102,3 +102,11 @@ func TestDescendants(t *testing.T) {
 		t.Errorf("Descendants = %v, want %v", got, want)
 	}
 }
+
+func BenchmarkGet(b *testing.B) {
+	for b.Loop() {
+		if _, err := Get(1); err != nil {
+			b.Fatal(err)
+		}
+	}
+}
