@@ -55,7 +55,7 @@ func Start(t testing.TB, args ...string) *Fake {
 			if err != nil {
 				return
 			}
-			all.Go(func() { f.serve(t, client) })
+			all.Go(func() { f.serve(client) })
 		}
 	})
 	t.Cleanup(func() {
@@ -69,12 +69,11 @@ func Start(t testing.TB, args ...string) *Fake {
 func (f *Fake) Addr() string { return f.addr }
 
 // serve passes commands on, and replies back as they are: each command has one.
-func (f *Fake) serve(t testing.TB, client net.Conn) {
+func (f *Fake) serve(client net.Conn) {
 	defer client.Close()
 	server, err := net.Dial("tcp", f.Server.Addr())
 	if err != nil {
-		t.Error(err)
-		return
+		return // a test has killed the server
 	}
 	go func() {
 		_, _ = io.Copy(client, server)

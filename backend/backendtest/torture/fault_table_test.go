@@ -5,143 +5,139 @@ package torture_test
 import (
 	"fmt"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
-	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/torture"
 )
 
-// TestFaultTable kills many dlocks, and lets the server hang for many others. Each time, the command must be dead before
-// the next holder starts its own. The variable FAULTS says how many of each kind every service gets.
-func TestFaultTable(t *testing.T) {
-	faults, err := strconv.Atoi(os.Getenv("FAULTS"))
-	if err != nil {
-		faults = 10
-	}
-	table := "| service | killed dlocks | hangs of the server | two commands at once |\n| --- | --- | --- | --- |\n"
-	for _, s := range allServices {
-		if only := os.Getenv("TORTURE_BACKEND"); only != "" && only != s.name {
-			continue
-		}
-		t.Run(s.name, func(t *testing.T) {
-			service, _ := s.start(t)
-			c := commands{t: t, url: service.URL, dir: t.TempDir(), ttl: leaseOfVictims}
-			c.strike(faults, func(v *victim) { _ = v.Process.Kill() }, func() {})
-			hangs := 0
-			if service.Server != nil {
-				hangs = faults
-			}
-			c.strike(hangs, func(*victim) {}, func() {
-				service.Server.Stop()
-				time.Sleep(2 * leaseOfVictims)
-				service.Server.Cont()
-			})
-			overlaps, _ := os.ReadFile(filepath.Join(c.dir, "overlaps"))
-			if len(overlaps) > 0 {
-				t.Errorf("two commands at once: %s", overlaps)
-			}
-			table += fmt.Sprintf("| %s | %d | %d | %d |\n", s.name, faults, hangs, strings.Count(string(overlaps), "\n"))
-		})
-	}
-	t.Logf("\n%s", table)
-}
-
 const (
-	batch = 50 // locks at the same time
+	batchSize = 50              // locks that suffer a fault at the same time
+	faultTTL  = 5 * time.Second // long enough for renewals on a busy machine
 
-	leaseOfVictims = 5 * time.Second // also on a busy machine, a command starts before the end of its lease
+	// stubborn is a command that only SIGKILL ends. One of its processes leaves the session.
+	stubborn = "trap '' TERM; sleep 1000 & setsid sleep 1000 & " + sayStarted + "; wait"
 )
 
-// commands are those under the locks of one service.
-type commands struct {
-	t        *testing.T
-	url, dir string
-	ttl      time.Duration
-	started  int
-}
-
-// strike lets n dlocks suffer a fault.
-func (c *commands) strike(n int, each func(*victim), all func()) {
-	for ; n > 0; n -= batch {
-		c.strikeBatch(min(n, batch), each, all)
+// TestFaultTable kills many dlocks, and lets the server hang for many others. Each time, the command must be dead before
+// the next holder starts its command. The variable FAULTS says how many faults of each kind every service gets.
+func TestFaultTable(t *testing.T) {
+	n, err := strconv.Atoi(os.Getenv("FAULTS"))
+	if err != nil {
+		n = 10
+	}
+	services := chosen(t, allServices)
+	rows := make([]string, len(services))
+	t.Cleanup(func() {
+		t.Logf("\n| service | killed dlocks | hangs of the server | two commands at once |\n| --- | --- | --- | --- |\n%s", strings.Join(rows, ""))
+	})
+	for i, s := range services {
+		t.Run(s.name, func(t *testing.T) {
+			t.Parallel()
+			r := newFaultRun(t, s)
+			kills, hangs := r.repeat(n, killAll), 0
+			if r.service.Server != nil {
+				hangs = r.repeat(n, r.hang)
+			}
+			for _, overlap := range r.overlaps {
+				t.Errorf("two commands at once: %s", overlap)
+			}
+			rows[i] = fmt.Sprintf("| %s | %d | %d | %d |\n", s.name, kills, hangs, len(r.overlaps))
+			t.Log(rows[i])
+		})
 	}
 }
 
-// strikeBatch lets n dlocks hold a lock each, and n others wait for these locks. Then each holder suffers a fault, or all of
-// them the same one. strikeBatch returns when the others have had the locks.
-func (c *commands) strikeBatch(n int, each func(*victim), all func()) {
-	c.t.Helper()
-	var holders, waiters []*victim
+// TestFaultTableControl shows that TestFaultTable notices a command that outlives its lock.
+func TestFaultTableControl(t *testing.T) {
+	r := newFaultRun(t, entry{"redis", redisService})
+	r.holderFlags = []string{"--on-lost", "warn"}
+	if hangs := r.repeat(5, r.hang); len(r.overlaps) < hangs {
+		t.Errorf("noticed %d of %d overlaps", len(r.overlaps), hangs)
+	}
+}
+
+// faultRun causes the faults for one service.
+type faultRun struct {
+	jobs
+	service     torture.Service
+	holderFlags []string
+	locks       int // used so far. Each fault gets a new lock
+	overlaps    []string
+}
+
+func newFaultRun(t *testing.T, e entry) *faultRun {
+	service, _ := e.start(t)
+	return &faultRun{jobs: jobs{t, t.TempDir(), faultTTL}, service: service}
+}
+
+// repeat causes a fault until it has hit n holders, and returns their number.
+func (r *faultRun) repeat(n int, fault func(holders []*job)) (total int) {
+	for total < n && !r.t.Failed() {
+		hits := r.batch(min(n-total, batchSize), fault)
+		if hits == 0 {
+			r.t.Error("all dlocks of a batch lost their locks without a fault")
+		}
+		total += hits
+	}
+	return total
+}
+
+// batch gives n locks a holder and a waiter each, causes the fault, and waits until the waiters have had the locks. On a
+// busy machine, a dlock may lose its lock without a fault. So batch counts only the locks whose first command ran at
+// the time of the fault, and whose second command has started.
+func (r *faultRun) batch(n int, fault func(holders []*job)) (hits int) {
+	relayed := r.service.Ways[len(r.service.Ways)-1]
+	var holders, waiters []*job
 	for range n {
-		holders = append(holders, c.dlock(c.started, "touch held."+strconv.Itoa(c.started)+"; sleep 1000 & wait"))
-		c.started++
+		r.locks++
+		holder := r.start(relayed, r.locks, stubborn, r.holderFlags...)
+		holder.await(started)
+		waiter := r.start(r.service.URL, r.locks, sayStarted)
+		waiter.await(waiting)
+		holders, waiters = append(holders, holder), append(waiters, waiter)
 	}
-	backendtest.Eventually(c.t, "all locks are held", func() bool {
-		return !slices.ContainsFunc(holders, func(v *victim) bool { return !v.holds() })
-	})
-	for i := range n {
-		waiters = append(waiters, c.dlock(c.started-n+i, "true"))
-	}
-	time.Sleep(leaseOfVictims / 4) // most of them wait by then
-	for _, v := range holders {
-		each(v)
-	}
-	all()
-	survivors := time.AfterFunc(4*leaseOfVictims, func() { // other servers were enough
-		for _, v := range holders {
-			_ = v.Process.Signal(syscall.SIGTERM)
-		}
-	})
+	running := slices.DeleteFunc(slices.Clone(holders), (*job).hasEnded)
+	fault(holders)
+	survivors := time.AfterFunc(6*faultTTL, func() { killAll(holders) }) // they may keep their locks through a failover
 	defer survivors.Stop()
-	for _, v := range slices.Concat(holders, waiters) {
-		<-v.ended
-	}
-	for _, v := range waiters {
-		if code := v.ProcessState.ExitCode(); code != 0 && code != 76 { // 76: on a busy machine, it may lose the lock too
-			c.t.Errorf("a waiter did not get its lock: exit code %d\n%s", code, v.Stderr)
+	for i, waiter := range waiters {
+		<-waiter.ended
+		if code := waiter.ProcessState.ExitCode(); code != 0 && code != exitLost {
+			r.t.Errorf("a waiter did not get its lock: %v", waiter)
+		}
+		if waiter.said(overlap) {
+			r.overlaps = append(r.overlaps, fmt.Sprintf("holder %v\nwaiter %v", holders[i], waiter))
+		}
+		if waiter.said(started) && slices.Contains(running, holders[i]) {
+			hits++
 		}
 	}
-}
-
-// victim is a dlock with the lock i.
-type victim struct {
-	*exec.Cmd
-	i     int
-	ended chan struct{}
-}
-
-// holds reports whether the command has started, or dlock has lost the lock before.
-func (v *victim) holds() bool {
-	select {
-	case <-v.ended:
-		return true
-	default:
-		_, err := os.Stat(filepath.Join(v.Dir, "held."+strconv.Itoa(v.i)))
-		return err == nil
+	killAll(holders)
+	for _, relay := range r.service.Relays {
+		relay.Pass()
 	}
+	return hits
 }
 
-// dlock starts a command under lock i. The command notes when another one still runs.
-func (c *commands) dlock(i int, command string) *victim {
-	c.t.Helper()
-	section := fmt.Sprintf("exec 9>>guard.%d; flock -n 9 || echo lock %d >>overlaps; %s", i, i, command)
-	v := &victim{i: i, ended: make(chan struct{})}
-	v.Cmd = exec.Command(torture.Program("dlock"), "-q", "-b", c.url, "run", "--ttl", c.ttl.String(), "--grace", "200ms", "-w", "5m",
-		"fault"+strconv.Itoa(i), "--", "sh", "-c", section)
-	v.Dir, v.Stderr = c.dir, new(strings.Builder)
-	if err := v.Start(); err != nil {
-		c.t.Fatal(err)
+// hang suspends the server. It continues before the first lease ends, but the holders never get an answer again. So each
+// waiter gets its lock at the earliest possible moment. Without relays, the server hangs until the last lease ends.
+func (r *faultRun) hang([]*job) {
+	d := faultTTL
+	for _, relay := range r.service.Relays {
+		relay.Hole()
+		d = faultTTL / 5
 	}
-	go func() {
-		_ = v.Wait()
-		close(v.ended)
-	}()
-	return v
+	r.service.Server.Stop()
+	time.Sleep(d)
+	r.service.Server.Cont()
+}
+
+func killAll(list []*job) {
+	for _, j := range list {
+		j.kill()
+	}
 }

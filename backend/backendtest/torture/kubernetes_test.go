@@ -14,10 +14,7 @@ import (
 )
 
 func init() {
-	allServices = append(allServices, struct {
-		name  string
-		start func(t *testing.T) (torture.Service, []torture.Fault)
-	}{"kubernetes", kubernetesService})
+	allServices = append(allServices, entry{"kubernetes", kubernetesService})
 }
 
 // kubernetesService is one API server behind relays. The other contenders reach it directly.

@@ -5,14 +5,12 @@ package torture_test
 import (
 	"fmt"
 	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
-	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/internal/boottime"
 	"github.com/dlock/dlock/internal/proc"
 )
@@ -35,14 +33,11 @@ func TestLongRun(t *testing.T) {
 	}
 	machine := new(pulse)
 	go machine.beat()
-	for _, s := range allServices {
-		if only := os.Getenv("TORTURE_BACKEND"); only != "" && only != s.name {
-			continue
-		}
+	for _, s := range chosen(t, allServices) {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()
 			service, _ := s.start(t)
-			r := &longRun{commands: commands{t: t, url: service.URL, dir: t.TempDir(), ttl: leaseOfLong}, machine: machine}
+			r := &longRun{jobs: jobs{t, t.TempDir(), leaseOfLong}, url: service.URL, machine: machine}
 			r.begin()
 			for i := range restarts + 1 {
 				r.watch(duration / (restarts + 1))
@@ -52,8 +47,6 @@ func TestLongRun(t *testing.T) {
 					r.survive()
 				}
 			}
-			_ = r.job.Process.Kill()
-			<-r.job.ended
 			t.Logf("%s: %v, stopped by %d of %d restarts and %d pauses of the machine, needed %s",
 				s.name, duration, r.stopped, r.outages, r.pauses, strings.Join(r.usage, ", "))
 		})
@@ -62,8 +55,9 @@ func TestLongRun(t *testing.T) {
 
 // longRun is a command that runs until an outage stops it. Then it starts again.
 type longRun struct {
-	commands
-	job              *victim
+	jobs
+	url              string
+	job              *job
 	first            usage    // of this job
 	usage            []string // at the end of each period
 	outages, stopped int
@@ -93,10 +87,9 @@ func (p *pulse) justPaused() bool {
 
 func (r *longRun) begin() {
 	r.t.Helper()
-	_ = os.Remove(filepath.Join(r.dir, "held.0"))
 	r.first = usage{}
-	r.job = r.dlock(0, "touch held.0; sleep 1000000 & wait")
-	backendtest.Eventually(r.t, "the command runs", r.job.holds)
+	r.job = r.start(r.url, 0, sayStarted+"; sleep 1000000 & wait")
+	r.job.await(started)
 }
 
 // watch lets the job run for d, and compares what it needs at the beginning and at the end.
@@ -107,7 +100,7 @@ func (r *longRun) watch(d time.Duration) {
 			select {
 			case <-r.job.ended:
 				if !r.machine.justPaused() {
-					r.t.Fatalf("the command was stopped without a cause: %v\n%s", r.job.ProcessState, r.job.Stderr)
+					r.t.Fatalf("the command was stopped without a cause: %v", r.job)
 				}
 				r.pauses++
 				r.begin()

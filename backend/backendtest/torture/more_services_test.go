@@ -16,6 +16,7 @@ import (
 	"github.com/dlock/dlock/backend/backendtest/postgrestest"
 	"github.com/dlock/dlock/backend/backendtest/relay"
 	"github.com/dlock/dlock/backend/backendtest/s3test"
+	"github.com/dlock/dlock/backend/backendtest/tairtest"
 	"github.com/dlock/dlock/backend/backendtest/torture"
 	"github.com/dlock/dlock/backend/backendtest/zktest"
 	"github.com/dlock/dlock/backend/services"
@@ -39,6 +40,12 @@ func behindRelays(t *testing.T, s torture.Service, server server) (torture.Servi
 		s.Leftovers = func() []string { return sweep(s.Open(s.URL)) }
 	}
 	return s, slices.Concat(torture.ProcessFaults(), torture.NetworkFaults(), torture.ServerFaults())
+}
+
+// tairService is a Redis server behind an imitation of Tair's commands.
+func tairService(t *testing.T) (torture.Service, []torture.Fault) {
+	server := tairtest.Start(t, "--appendonly", "yes", "--appendfsync", "always")
+	return behindRelays(t, torture.Service{Name: "tair", URL: "tair://" + server.Addr(), Open: openService, ExclusiveOnly: true}, server)
 }
 
 func zooKeeperService(t *testing.T) (torture.Service, []torture.Fault) {

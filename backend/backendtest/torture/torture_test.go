@@ -44,6 +44,7 @@ var allServices = []entry{
 	{"redis-clock", steppedService},
 	{"redis-sentinel", sentinelService},
 	{"redlock", redlockService},
+	{"tair", tairService},
 	{"zookeeper", zooKeeperService},
 	{"consul", consulService},
 	{"etcd", etcdService},
@@ -57,6 +58,22 @@ var allServices = []entry{
 // fullServices are only for "make torture".
 var fullServices = []entry{{"etcd-cluster", etcdClusterService}}
 
+// chosen returns the services that TORTURE_BACKEND names, with spaces between them. Without the variable it returns all.
+func chosen(t *testing.T, all []entry) (list []entry) {
+	t.Helper()
+	for name := range strings.FieldsSeq(os.Getenv("TORTURE_BACKEND")) {
+		i := slices.IndexFunc(all, func(e entry) bool { return e.name == name })
+		if i < 0 {
+			t.Fatalf("TORTURE_BACKEND %q is unknown", name)
+		}
+		list = append(list, all[i])
+	}
+	if list == nil {
+		return all
+	}
+	return list
+}
+
 // TestTorture runs the harness over all services, or only over TORTURE_BACKEND. TORTURE_DURATION is the time for all of them
 // together, 25 s by default. The same TORTURE_SEED makes the same choices.
 func TestTorture(t *testing.T) {
@@ -67,32 +84,23 @@ func TestTorture(t *testing.T) {
 	if n, err := strconv.ParseUint(os.Getenv("TORTURE_SEED"), 10, 64); err == nil {
 		seed = n
 	}
-	only, ran, services := os.Getenv("TORTURE_BACKEND"), 0, allServices
+	services := allServices
 	if os.Getenv("DLOCK_FULL") != "" {
 		services = slices.Concat(services, fullServices)
 	}
-	for _, s := range services {
-		if only == "" || only == s.name {
-			ran++
-		}
-	}
-	if ran == 0 {
-		t.Fatalf("TORTURE_BACKEND %q is unknown", only)
-	}
+	services = chosen(t, services)
+	duration /= time.Duration(len(services))
 	table := []string{torture.Heading}
 	for _, s := range services {
-		if only != "" && only != s.name {
-			continue
-		}
 		t.Run(s.name, func(t *testing.T) {
 			service, faults := s.start(t)
 			report := torture.Run(t, torture.Config{
-				Service: service, Seed: seed, Duration: duration / time.Duration(ran),
+				Service: service, Seed: seed, Duration: duration,
 				Processes: 6, Clients: 24, Locker: torture.Dlock(), Faults: faults, Patience: 90 * time.Second,
 			})
 			table = append(table, report.Row())
 			t.Log(report.Details())
-			judge(t, report, duration/time.Duration(ran))
+			judge(t, report, duration)
 		})
 	}
 	t.Logf("\n%s", strings.Join(table, "\n"))
@@ -186,16 +194,35 @@ func redisBehindRelays(t *testing.T, name string, server *redistest.Server) tort
 // sentinelService is a master with one replica that has every write before it counts, and
 // takes over again and again.
 func sentinelService(t *testing.T) (torture.Service, []torture.Fault) {
-	servers := redistest.Sentinels(t)
+	servers := redistest.Sentinels(t, "--appendonly", "yes")
 	address := "redis+sentinel://" + servers.SentinelAddrs()[0] + "/" + servers.Name + "?replicas=1"
 	s := torture.Service{Name: "redis-sentinel", URL: address, Ways: []string{address}, Open: openService, Leases: true}
 	s.Leftovers = func() []string { return sweep(s.Open(s.URL)) }
 	sentinel := goredis.NewSentinelClient(&goredis.Options{Addr: servers.SentinelAddrs()[1]})
 	t.Cleanup(func() { sentinel.Close() })
+	s.Server = &sentinelMaster{all: servers, sentinel: sentinel}
 	failover := torture.OwnFault("failover", 8*time.Second, func() bool {
 		return sentinel.Failover(context.Background(), servers.Name).Err() == nil
 	})
 	return s, append(torture.ProcessFaults(), failover)
+}
+
+// sentinelMaster lets each fault hit the server that is the master at that time.
+type sentinelMaster struct {
+	*redistest.Server // that the last fault has hit
+	all               *redistest.SentinelServers
+	sentinel          *goredis.SentinelClient
+}
+
+func (m *sentinelMaster) Stop() { m.find().Stop() }
+func (m *sentinelMaster) Kill() { m.find().Kill() }
+
+func (m *sentinelMaster) find() *redistest.Server {
+	m.Server = m.all.Master
+	if addr := m.sentinel.GetMasterAddrByName(context.Background(), m.all.Name).Val(); strings.Join(addr, ":") == m.all.Replica.Addr() {
+		m.Server = m.all.Replica
+	}
+	return m.Server
 }
 
 // redisLeftovers lists the keys that should not be left: those without an expiry, and those that

@@ -1,0 +1,106 @@
+//go:build full
+
+package torture_test
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dlock/dlock/backend/backendtest"
+	"github.com/dlock/dlock/backend/backendtest/torture"
+)
+
+// Words in the output of a job.
+const (
+	waiting = "waiting" // from dlock
+	started = "STARTED"
+	overlap = "OVERLAP" // a process of another command under the same lock was still alive
+
+	sayStarted = "echo " + started
+)
+
+const exitLost = 76
+
+// jobs starts dlock for TestFaultTable and TestLongRun.
+type jobs struct {
+	t   *testing.T
+	dir string
+	ttl time.Duration
+}
+
+// job is one dlock run.
+type job struct {
+	*exec.Cmd
+	t     *testing.T
+	log   string // the file with its output
+	ended chan struct{}
+}
+
+// start runs a shell command under the lock with this number. All processes of the command share a kernel lock, so the
+// next command notices if one of them is left.
+func (js jobs) start(url string, lock int, command string, flags ...string) *job {
+	js.t.Helper()
+	log, err := os.CreateTemp(js.dir, "log")
+	if err != nil {
+		js.t.Fatal(err)
+	}
+	defer log.Close()
+	name := fmt.Sprint("job", lock)
+	args := slices.Concat([]string{"run", "-v", "-b", url, "--ttl", js.ttl.String(), "--grace", "200ms", "-w", "5m"}, flags,
+		[]string{name, "-c", fmt.Sprintf("exec 9>>%s; flock -n 9 || echo %s; %s", name, overlap, command)})
+	j := &job{Cmd: exec.Command(torture.Program("dlock"), args...), t: js.t, log: log.Name(), ended: make(chan struct{})}
+	j.Dir, j.Stdout, j.Stderr = js.dir, log, log
+	if err := j.Start(); err != nil {
+		js.t.Fatal(err)
+	}
+	go func() {
+		_ = j.Wait()
+		close(j.ended)
+	}()
+	js.t.Cleanup(j.kill)
+	return j
+}
+
+// kill kills dlock, and leaves the command to the guard.
+func (j *job) kill() {
+	_ = j.Process.Kill()
+	<-j.ended
+}
+
+// await waits until the job has printed a word, or has ended.
+func (j *job) await(word string) {
+	j.t.Helper()
+	backendtest.Eventually(j.t, "the job prints "+word, func() bool { return j.said(word) || j.hasEnded() })
+}
+
+func (j *job) hasEnded() bool {
+	select {
+	case <-j.ended:
+		return true
+	default:
+		return false
+	}
+}
+
+func (j *job) said(word string) bool { return strings.Contains(j.output(), word) }
+
+func (j *job) output() string {
+	text, err := os.ReadFile(j.log)
+	if err != nil {
+		j.t.Error(err)
+	}
+	return string(text)
+}
+
+// String returns the state and the output of the job.
+func (j *job) String() string {
+	if !j.hasEnded() {
+		return "running\n" + j.output()
+	}
+	return j.ProcessState.String() + "\n" + j.output()
+}
