@@ -10,17 +10,18 @@
 # make fuzz    each fuzz test for FUZZTIME; what it learns stays in Go's cache
 # make package   Debian, RPM and Alpine packages for this machine, of VERSION, in dist/
 # make snapshot   all that a release would publish, in dist/, with goreleaser, whose build takes long
-# make bench-processes   compares the start and the hand-over of dlock with flock(1); needs hyperfine
+# make speed   compares dlock with flock(1) and redislock, on all services or BACKEND, with a queue of WAITERS (10 or 300)
 
 FUZZTIME ?= 30s
 DURATION ?= 10m
 FAULTS ?= 1000
+WAITERS ?= 10
 VERSION ?= 0.0.0-dev
 
 # As it is released. Only the race detector needs C.
 export CGO_ENABLED = 0
 
-.PHONY: build check test test-kubernetes full torture faults long-run lint fuzz bench-processes consul tests package snapshot
+.PHONY: build check test test-kubernetes full torture faults long-run lint fuzz speed consul tests package snapshot
 
 build:
 	go build -trimpath -ldflags='-s -w$(if $(filter command,$(origin VERSION)), -X github.com/dlock/dlock/cmd.release=$(VERSION))' -o dlock .
@@ -73,16 +74,16 @@ full: consul test-kubernetes
 
 torture: consul
 	./tools/install-deps test
-	DLOCK_FULL=1 TORTURE_DURATION=$(DURATION) TORTURE_SEED=$(SEED) TORTURE_BACKEND=$(BACKEND) \
-		go test $(if $(filter kubernetes,$(BACKEND)),-tags kubernetes) -count=1 -timeout 120m -v ./backend/backendtest/torture
+	DLOCK_FULL=1 TORTURE_DURATION=$(DURATION) TORTURE_SEED=$(SEED) TORTURE_BACKEND='$(BACKEND)' \
+		go test $(if $(filter kubernetes,$(BACKEND)),-tags kubernetes) -count=1 -timeout 24h -v ./backend/backendtest/torture
 
 faults: consul
 	./tools/install-deps test
-	FAULTS=$(FAULTS) TORTURE_BACKEND=$(BACKEND) go test -tags full,$(filter kubernetes,$(BACKEND)) -run TestFaultTable -count=1 -timeout 24h -v ./backend/backendtest/torture
+	FAULTS=$(FAULTS) TORTURE_BACKEND='$(BACKEND)' go test -tags full,$(filter kubernetes,$(BACKEND)) -run TestFaultTable -count=1 -parallel 4 -timeout 24h -v ./backend/backendtest/torture
 
 long-run: consul
 	./tools/install-deps test
-	LONG_RUN=$(DURATION) TORTURE_BACKEND=$(BACKEND) go test -tags full,$(filter kubernetes,$(BACKEND)) -run TestLongRun -count=1 -parallel 20 -timeout 24h -v ./backend/backendtest/torture
+	LONG_RUN=$(DURATION) TORTURE_BACKEND='$(BACKEND)' go test -tags full,$(filter kubernetes,$(BACKEND)) -run TestLongRun -count=1 -parallel 20 -timeout 24h -v ./backend/backendtest/torture
 
 lint:
 	go vet ./...
@@ -96,5 +97,8 @@ lint:
 fuzz:
 	./tools/fuzz $(FUZZTIME)
 
-bench-processes:
-	./bench/processes
+speed: consul
+	./tools/install-deps test
+	go test -run '^$$' -bench 'Start/$(BACKEND)' -benchtime 200x ./testscripts
+	go test -run '^$$' -bench 'HandOver/$(BACKEND)/waiters=$(WAITERS)' -benchtime 5x ./testscripts
+	go test -C testscripts/peers -run '^$$' -bench Uncontended -count 3

@@ -62,7 +62,7 @@ func TestOncePerWithDifferentClocks(t *testing.T) {
 	}
 	t.Parallel()
 	program := buildWithClock(t)
-	for name, start := range map[string]func(*testing.T) place{"redis": redisDatabase, "postgres": postgresDatabase, "zookeeper": zooKeeperChroot} {
+	for name, start := range map[string]func(testing.TB) place{"redis": redisDatabase, "postgres": postgresDatabase, "zookeeper": zooKeeperChroot} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			schedule(t, program, start(t)("", 1), 13)

@@ -16,8 +16,8 @@ import (
 )
 
 // mysqlDatabase starts a server; each script has a database of its own.
-func mysqlDatabase(options string) func(*testing.T) place {
-	return func(t *testing.T) place {
+func mysqlDatabase(options string) func(testing.TB) place {
+	return func(t testing.TB) place {
 		s := mysqltest.Start(t)
 		return func(_ string, n int) string {
 			name := fmt.Sprint("script", n)

@@ -94,10 +94,10 @@ type place func(dir string, n int) string
 var backends = []struct {
 	name  string
 	lease bool // a lock is a lease, and so outlives a dlock that is killed
-	start func(*testing.T) place
+	start func(testing.TB) place
 }{
 	{"consul", true, consulPrefix},
-	{"file", false, func(*testing.T) place { return directory }},
+	{"file", false, func(testing.TB) place { return directory }},
 	{"redis", true, redisDatabase},
 	{"redlock", true, redlockDatabases},
 	{"mysql", true, mysqlDatabase("mode=table")},
@@ -111,13 +111,13 @@ var backends = []struct {
 func directory(dir string, _ int) string { return "file://" + filepath.Join(dir, "locks") }
 
 // redisDatabase starts a server; each script has a database of its own.
-func redisDatabase(t *testing.T) place {
+func redisDatabase(t testing.TB) place {
 	url := redistest.Start(t, "--databases", "1000").URL()
 	return func(_ string, n int) string { return fmt.Sprintf("%s/%d", url, n) }
 }
 
 // redlockDatabases starts three servers; each script has a database of its own on each.
-func redlockDatabases(t *testing.T) place {
+func redlockDatabases(t testing.TB) place {
 	var addrs []string
 	for range 3 {
 		addrs = append(addrs, redistest.Start(t, "--databases", "1000").Addr())
@@ -126,7 +126,7 @@ func redlockDatabases(t *testing.T) place {
 }
 
 // zooKeeperChroot starts a server; each script has a node of its own.
-func zooKeeperChroot(t *testing.T) place {
+func zooKeeperChroot(t testing.TB) place {
 	url := zktest.Start(t).URL()
 	return func(_ string, n int) string { return fmt.Sprintf("%s/%d", url, n) }
 }
@@ -225,13 +225,13 @@ func TestTairScripts(t *testing.T) {
 }
 
 // postgresDatabase starts a server. Each script has its own database.
-func postgresDatabase(t *testing.T) place {
+func postgresDatabase(t testing.TB) place {
 	server := postgrestest.Start(t)
 	return databases(server, server.URL)
 }
 
 // pgBouncerDatabase is the same through PgBouncer in transaction mode.
-func pgBouncerDatabase(t *testing.T) place {
+func pgBouncerDatabase(t testing.TB) place {
 	server := postgrestest.Start(t)
 	return databases(server, server.Bouncer(t).URL)
 }
@@ -245,19 +245,19 @@ func databases(server *postgrestest.Server, url func(database string) string) pl
 }
 
 // consulPrefix starts a server; each script has a prefix of its own.
-func consulPrefix(t *testing.T) place {
+func consulPrefix(t testing.TB) place {
 	url := consultest.Start(t).URL()
 	return func(_ string, n int) string { return fmt.Sprintf("%s/scripts/%d", url, n) }
 }
 
 // etcdPrefix starts a server; each script has a prefix of its own.
-func etcdPrefix(t *testing.T) place {
+func etcdPrefix(t testing.TB) place {
 	url := etcdtest.Start(t).URL()
 	return func(_ string, n int) string { return fmt.Sprintf("%s/scripts/%d", url, n) }
 }
 
 // s3Prefix starts a server. Each script has its own prefix.
-func s3Prefix(t *testing.T) place {
+func s3Prefix(t testing.TB) place {
 	server := s3test.Start(t)
 	return func(_ string, n int) string { return server.URL(fmt.Sprint("scripts/", n)) }
 }

@@ -4,6 +4,7 @@
 //	peer redsync|redislock ADDR KEY hold      say "held", and release at the end of stdin;
 //	                                          exit 76 if the lock was not its own any more
 //	peer redsync|redislock ADDR KEY contend   take it again and again until there is a file "stop"
+//	peer redsync|redislock ADDR KEY run CMD   run a command under the lock, without renewals
 //
 // For redsync ADDR may be several, with commas between: then a majority of them is the lock.
 //
@@ -16,6 +17,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
 	"strings"
 	"syscall"
 	"time"
@@ -34,7 +36,7 @@ const (
 var (
 	errBusy  = errors.New("somebody else has the lock")
 	errLost  = errors.New("the lock is not ours any more")
-	errUsage = errors.New("usage: peer redsync|redislock ADDR KEY try|hold|contend")
+	errUsage = errors.New("usage: peer redsync|redislock ADDR KEY try|hold|contend|run CMD")
 )
 
 // locker takes one lock by means of a library.
@@ -62,7 +64,7 @@ func main() {
 }
 
 func run(ctx context.Context, args []string) error {
-	if len(args) != 4 {
+	if len(args) < 4 {
 		return errUsage
 	}
 	kind, key, mode := args[0], args[2], args[3]
@@ -87,12 +89,27 @@ func run(ctx context.Context, args []string) error {
 			return err
 		}
 		return l.release(ctx)
+	case "run":
+		return wrap(ctx, l, args[4:])
 	case "hold":
 		return hold(ctx, l)
 	case "contend":
 		return contend(ctx, l, kind)
 	}
 	return errUsage
+}
+
+// wrap runs a command under the lock.
+func wrap(ctx context.Context, l locker, command []string) error {
+	if len(command) == 0 {
+		return errUsage
+	}
+	if err := l.wait(ctx); err != nil {
+		return err
+	}
+	c := exec.Command(command[0], command[1:]...)
+	c.Stdin, c.Stdout, c.Stderr = os.Stdin, os.Stdout, os.Stderr
+	return errors.Join(c.Run(), l.release(ctx))
 }
 
 // hold has the lock until stdin ends.
