@@ -300,7 +300,12 @@ func (g *Guard) reapEnded() {
 
 // dismiss tells the guard process that nothing of the command is left. The process kills nothing afterwards.
 func (g *Guard) dismiss() {
-	g.tell(func(o *orders) { *o, g.dismissed = orders{}, true })
+	g.tell(func(o *orders) {
+		if g.pid != 0 && reached(boottime.Now(), o.kill) {
+			_ = unix.Kill(g.pid, unix.SIGKILL) // it is busy killing, and would read the new orders too late
+		}
+		*o, g.dismissed = orders{}, true
+	})
 }
 
 // end kills the guard process, and waits for its end.

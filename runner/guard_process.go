@@ -191,9 +191,12 @@ func (w *guardProcess) family() ([]proc.Process, error) {
 }
 
 // killAll kills until nothing but zombies is left. Only a list of all processes shows the orphans outside the command's
-// group. That takes long on a large machine, so killAll first stops the other processes with SIGSTOP.
+// group. That takes long on a large machine, so killAll first sends SIGSTOP to the command, its group and their
+// descendants. It kills these at the deadline even if the list is not complete by then.
 func (w *guardProcess) killAll() {
-	w.victims(w.family)
+	if stopped := w.stopVictims(w.family); !w.orders.kill.IsZero() {
+		time.AfterFunc(w.orders.kill.Sub(boottime.Now()), func() { signalAll(unix.SIGKILL, stopped...) })
+	}
 	for {
 		switch {
 		case !w.nothingLeft(proc.List):
@@ -287,7 +290,7 @@ func (w *guardProcess) signalGroup(sig syscall.Signal) {
 
 // kill sends SIGKILL to the processes of the command that a search finds, and returns them.
 func (w *guardProcess) kill(find search) []proc.Process {
-	victims := w.victims(find)
+	victims := w.stopVictims(find)
 	signalAll(unix.SIGKILL, victims...)
 	w.signalGroup(unix.SIGKILL)
 	w.tree.killed = victims
@@ -323,8 +326,8 @@ func (w *guardProcess) awaitVictims(victims []proc.Process) bool {
 // mostHandles leaves room below the limit on open files.
 const mostHandles = 16
 
-// victims returns the processes to kill. After the end of the parent, it also stops them with SIGSTOP.
-func (w *guardProcess) victims(find search) []proc.Process {
+// stopVictims returns the processes to kill. It sends them SIGSTOP where their children could not be found otherwise.
+func (w *guardProcess) stopVictims(find search) []proc.Process {
 	w.stopped = w.group.exists() && w.mayStop()
 	if w.stopped {
 		w.signalGroup(unix.SIGSTOP) // before the slower search

@@ -158,6 +158,7 @@ func mini(args []string) int {
 	m.write(record{Result: &r})
 	if m.crash {
 		c.SetDeadline(boottime.Now(), 0)
+		time.Sleep(100 * time.Millisecond) // a faulty guard kills by then
 		os.Exit(1)
 	}
 	if r.DieBy != 0 {

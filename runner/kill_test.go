@@ -166,10 +166,10 @@ func TestKilledRunLeavesNoDaemon(t *testing.T) {
 	}
 }
 
-// The guard process still exists while dlock releases the lock. A crash at that time must not cost the daemons of a command
-// that has ended normally.
+// The guard process still exists while dlock releases the lock. A crash at that time must not kill what a command has left
+// after a normal end.
 func TestCrashAfterTheCommandKillsNothing(t *testing.T) {
-	r := newRun(t, "-crash", "sh", "-c", "setsid sleep 301 &")
+	r := newRun(t, "-crash -survivors ignore", "sh", "-c", "sleep 301 & sleep 0.1")
 	r.begin()
 	r.finish()
 	eventually(t, "the end of the guard process", r.lockable)
@@ -194,7 +194,7 @@ func TestKilledRunLeavesNoProcessWithoutEnvironment(t *testing.T) {
 	}
 }
 
-// A daemon may end as soon as the command is dead. The guard must find the children of the daemon before.
+// A daemon may end as soon as the command is dead. The guard must find the children of the daemon first.
 func TestKilledRunLeavesNoChildOfADaemon(t *testing.T) {
 	worker := unique("sleep 301")
 	r := newRun(t, "", "sh", "-c", "sleep 300 | setsid -f sh -c 'env -i "+worker+" & cat'")

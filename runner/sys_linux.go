@@ -66,7 +66,7 @@ func RestoreSuspend(suspend chan os.Signal) {
 // ones could otherwise lose its guard and live on.
 func avoidOOMKiller() {
 	_ = os.WriteFile("/proc/self/oom_score_adj", []byte("-1000"), 0) // needs CAP_SYS_RESOURCE
-	for _, part := range unchangedParts() {                          // all at the end, since each function that runs maps its code again
+	for _, part := range unchangedParts() {                          // only after the parsing, since code that runs is mapped again
 		_, _, _ = unix.RawSyscall(unix.SYS_MADVISE, part.begin, part.end-part.begin, unix.MADV_DONTNEED)
 	}
 }

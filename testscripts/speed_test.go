@@ -129,7 +129,10 @@ func handOvers(b *testing.B, w wrapper, waiters int) (took []time.Duration) {
 		if i == 0 {
 			awaitTimes(b, times.Name(), 1)
 		} else if w[0] != "flock" { // flock says nothing, and needs much less time than the first command
-			for lines := bufio.NewScanner(messages); lines.Scan() && !strings.Contains(lines.Text(), "waiting"); {
+			for lines := bufio.NewScanner(messages); !strings.Contains(lines.Text(), "waiting"); {
+				if !lines.Scan() {
+					b.Fatalf("waiter %d has ended", i)
+				}
 			}
 		}
 	}

@@ -33,7 +33,7 @@ var listsChildren = sync.OnceValue(func() bool {
 
 const (
 	maxPasses = 4   // ends the search in a family that starts new processes all the time
-	fewReads  = 500 // take some milliseconds
+	fewReads  = 500 // a search may always read this many files
 )
 
 // family is the state of a search. Its methods return false if the caller must use List.

@@ -64,6 +64,9 @@ func TestControls(t *testing.T) {
 				found = report.Findings()
 			}
 			t.Logf("%d holds: %v", report.Holds, found)
+			if report.Holds == 0 {
+				t.Errorf("%s: no command ran, so the control shows nothing", c.flaw)
+			}
 			if c.passes != (len(found) == 0) {
 				t.Errorf("%s, seed %d, %s: found %v\n%s", c.flaw, report.Seed, report.Details(), found, report.Timeline)
 			}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -25,11 +26,7 @@ const (
 // TestFaultTable kills many dlocks, and lets the server hang for many others. Each time, the command must be dead before
 // the next holder starts its command. The variable FAULTS says how many faults of each kind every service gets.
 func TestFaultTable(t *testing.T) {
-	n, err := strconv.Atoi(os.Getenv("FAULTS"))
-	if err != nil {
-		n = 10
-	}
-	services := chosen(t, allServices)
+	n, services := faultCount(), chosen(t, allServices)
 	rows := make([]string, len(services))
 	t.Cleanup(func() {
 		t.Logf("\n| service | killed dlocks | hangs of the server | two commands at once |\n| --- | --- | --- | --- |\n%s", strings.Join(rows, ""))
@@ -42,13 +39,39 @@ func TestFaultTable(t *testing.T) {
 			if r.service.Server != nil {
 				hangs = r.repeat(n, r.hang)
 			}
-			for _, overlap := range r.overlaps {
-				t.Errorf("two commands at once: %s", overlap)
-			}
+			r.wantNoOverlap()
 			rows[i] = fmt.Sprintf("| %s | %d | %d | %d |\n", s.name, kills, hangs, len(r.overlaps))
 			t.Log(rows[i])
 		})
 	}
+}
+
+func faultCount() int {
+	if n, err := strconv.Atoi(os.Getenv("FAULTS")); err == nil {
+		return n
+	}
+	return 10
+}
+
+// TestFaultTableGuard leaves the command to the guard when the lease is about to end. The guard knows no lock service, so
+// one is enough.
+func TestFaultTableGuard(t *testing.T) {
+	t.Parallel()
+	r := newFaultRun(t, entry{"redis", redisService})
+	suspend := func(holders []*job) {
+		for _, j := range holders {
+			_ = j.Process.Signal(syscall.SIGSTOP)
+		}
+	}
+	suspended := r.repeat(faultCount(), suspend)
+	t.Logf("%d dlocks were suspended: %d overlaps", suspended, len(r.overlaps))
+	killed := r.repeat(faultCount(), func(holders []*job) {
+		suspend(holders)
+		time.Sleep(faultTTL * 2 / 3) // the first leases end now
+		killAll(holders)
+	})
+	t.Logf("%d dlocks were killed near the end of their leases", killed)
+	r.wantNoOverlap()
 }
 
 // TestFaultTableControl shows that TestFaultTable notices a command that outlives its lock.
@@ -74,6 +97,12 @@ func newFaultRun(t *testing.T, e entry) *faultRun {
 	return &faultRun{jobs: jobs{t, t.TempDir(), faultTTL}, service: service}
 }
 
+func (r *faultRun) wantNoOverlap() {
+	for _, overlap := range r.overlaps {
+		r.t.Errorf("two commands at once: %s", overlap)
+	}
+}
+
 // repeat causes a fault until it has hit n holders, and returns their number.
 func (r *faultRun) repeat(n int, fault func(holders []*job)) (total int) {
 	for total < n && !r.t.Failed() {
@@ -87,8 +116,8 @@ func (r *faultRun) repeat(n int, fault func(holders []*job)) (total int) {
 }
 
 // batch gives n locks a holder and a waiter each, causes the fault, and waits until the waiters have had the locks. On a
-// busy machine, a dlock may lose its lock without a fault. So batch counts only the locks whose first command ran at
-// the time of the fault, and whose second command has started.
+// busy machine, a dlock may lose its lock without a fault. So batch counts only the locks whose holder still ran at
+// the time of the fault, and whose waiter has started its command.
 func (r *faultRun) batch(n int, fault func(holders []*job)) (hits int) {
 	relayed := r.service.Ways[len(r.service.Ways)-1]
 	var holders, waiters []*job
@@ -123,8 +152,8 @@ func (r *faultRun) batch(n int, fault func(holders []*job)) (hits int) {
 	return hits
 }
 
-// hang suspends the server. It continues before the first lease ends, but the holders never get an answer again. So each
-// waiter gets its lock at the earliest possible moment. Without relays, the server hangs until the last lease ends.
+// hang suspends the server. The server resumes before the first lease ends, but the holders never get an answer again.
+// So each waiter gets its lock at the earliest possible moment. Without relays, the server hangs for a whole TTL.
 func (r *faultRun) hang([]*job) {
 	d := faultTTL
 	for _, relay := range r.service.Relays {

@@ -78,8 +78,10 @@ func (l *lock) runGuarded(command, env []string, signals *runner.Signals) int {
 	if err != nil {
 		return 127
 	}
+	guard := runner.StartGuard()
+	defer guard.Close()
 	proc, err := runner.Start(runner.Spec{
-		Path: path, Args: command, Env: append(env, "BROKEN="+l.token), Mark: l.token, Signals: signals,
+		Path: path, Args: command, Env: append(env, "BROKEN="+l.token), Mark: l.token, Signals: signals, Guard: guard,
 		Grace: 200 * time.Millisecond, Kill: l.lease.KillAt(), End: l.lease.Deadline(),
 	})
 	if errors.Is(err, runner.ErrLate) { // it was stopped for longer than its lease
