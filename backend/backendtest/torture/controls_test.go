@@ -64,7 +64,7 @@ func TestControls(t *testing.T) {
 				found = report.Findings()
 			}
 			t.Logf("%d holds: %v", report.Holds, found)
-			if report.Holds == 0 {
+			if report.Holds == 0 && !c.brief { // a brief one may block the lock with its first request
 				t.Errorf("%s: no command ran, so the control shows nothing", c.flaw)
 			}
 			if c.passes != (len(found) == 0) {

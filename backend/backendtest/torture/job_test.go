@@ -24,6 +24,14 @@ const (
 	sayStarted = "echo " + started
 )
 
+// witness begins each command. All processes of a command share a kernel lock, so the next command notices if one of them
+// is left. It also prints the state of the processes that the file names. A pending SIGKILL shows as "ShdPnd: …100".
+const witness = `exec 9>>$DLOCK_NAME
+while read pid; do
+	while read line; do case $line in State* | ShdPnd*) echo $pid $line; esac; done </proc/$pid/status
+done <$DLOCK_NAME 2>/dev/null
+flock -n 9 || echo ` + overlap + "\n"
+
 const exitLost = 76
 
 // jobs starts dlock for TestFaultTable and TestLongRun.
@@ -41,8 +49,7 @@ type job struct {
 	ended chan struct{}
 }
 
-// start runs a shell command under the lock with this number. All processes of the command share a kernel lock, so the
-// next command notices if one of them is left.
+// start runs a shell command under the lock with this number.
 func (js jobs) start(url string, lock int, command string, flags ...string) *job {
 	js.t.Helper()
 	log, err := os.CreateTemp(js.dir, "log")
@@ -50,9 +57,8 @@ func (js jobs) start(url string, lock int, command string, flags ...string) *job
 		js.t.Fatal(err)
 	}
 	defer log.Close()
-	name := fmt.Sprint("job", lock)
 	args := slices.Concat([]string{"run", "-v", "-b", url, "--ttl", js.ttl.String(), "--grace", "200ms", "-w", "5m"}, flags,
-		[]string{name, "-c", fmt.Sprintf("exec 9>>%s; flock -n 9 || echo %s; %s", name, overlap, command)})
+		[]string{fmt.Sprint("job", lock), "-c", witness + command})
 	j := &job{Cmd: exec.Command(torture.Program("dlock"), args...), t: js.t, log: log.Name(), ended: make(chan struct{})}
 	j.Dir, j.Stdout, j.Stderr = js.dir, log, log
 	if err := j.Start(); err != nil {
