@@ -4,7 +4,7 @@
 # make test-kubernetes   the tests with a Kubernetes API server, which takes 16 minutes of processor time to build once
 # make full    also the tests that need many other programs, with the race detector and long repetitions
 # make torture   processes that compete under faults, for DURATION, over all services or BACKEND, from SEED
-# make faults    kills FAULTS dlocks, and lets the server hang as often, for each service; prints a table
+# make faults    kills FAULTS dlocks, and lets the server hang as often, for PARALLEL services at a time; prints a table
 # make long-run   one command for each service under a lock for DURATION, with restarts of the servers
 # make lint    go vet and staticcheck; for the other systems go vet and a build
 # make fuzz    each fuzz test for FUZZTIME; what it learns stays in Go's cache
@@ -15,6 +15,7 @@
 FUZZTIME ?= 30s
 DURATION ?= 10m
 FAULTS ?= 1000
+PARALLEL ?= 1
 WAITERS ?= 10
 VERSION ?= 0.0.0-dev
 
@@ -79,7 +80,7 @@ torture: consul
 
 faults: consul
 	./tools/install-deps test
-	FAULTS=$(FAULTS) TORTURE_BACKEND='$(BACKEND)' go test -tags full,$(filter kubernetes,$(BACKEND)) -run TestFaultTable -count=1 -parallel 4 -timeout 24h -v ./backend/backendtest/torture
+	FAULTS=$(FAULTS) TORTURE_BACKEND='$(BACKEND)' go test -tags full,$(filter kubernetes,$(BACKEND)) -run TestFaultTable -count=1 -parallel $(PARALLEL) -timeout 24h -v ./backend/backendtest/torture
 
 long-run: consul
 	./tools/install-deps test

@@ -30,7 +30,7 @@ func TestFaultTable(t *testing.T) {
 	n, services := faultCount(), chosen(t, allServices)
 	rows := make([]string, len(services))
 	t.Cleanup(func() {
-		t.Logf("\n| service | killed dlocks | hangs of the server | two commands at once |\n| --- | --- | --- | --- |\n%s", strings.Join(rows, ""))
+		t.Logf("\n| service | killed dlocks | hangs of the server | a process was left |\n| --- | --- | --- | --- |\n%s", strings.Join(rows, ""))
 	})
 	for i, s := range services {
 		t.Run(s.name, func(t *testing.T) {
