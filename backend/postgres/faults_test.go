@@ -172,9 +172,11 @@ func TestNoConnectionLeft(t *testing.T) {
 		holder.closeIdle(s)
 		s.parked = 0 // so that it is old
 	}
-	if _, err := dial().connect(t.Context()); err != nil {
+	second, err := dial().connect(t.Context())
+	if err != nil {
 		t.Fatalf("the second connection: %v", err)
 	}
+	defer second.end() // without a reference, the garbage collector would close it
 	if _, err := dial().connect(t.Context()); err == nil || !strings.Contains(err.Error(), "too many connections") {
 		t.Fatalf("the third connection: %v", err)
 	}
