@@ -66,7 +66,9 @@ func RestoreSuspend(suspend chan os.Signal) {
 // ones could otherwise lose its guard and live on.
 func avoidOOMKiller() {
 	_ = os.WriteFile("/proc/self/oom_score_adj", []byte("-1000"), 0) // needs CAP_SYS_RESOURCE
-	for _, part := range unchangedParts() {                          // only after the parsing, since code that runs is mapped again
+
+	// Free the parts after all are known, since the kernel maps code again as soon as it runs.
+	for _, part := range unchangedParts() {
 		_, _, _ = unix.RawSyscall(unix.SYS_MADVISE, part.begin, part.end-part.begin, unix.MADV_DONTNEED)
 	}
 }

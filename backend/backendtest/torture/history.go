@@ -106,7 +106,7 @@ func (r *run) history(events []resource.Event) []porcupine.Operation {
 		}
 		last, end := max(v.last, v.entered+1), int64(math.MaxInt64)
 		if at := r.frozen[v.Token]; at != 0 {
-			last = max(at, v.entered+1)
+			last = max(min(at, v.last), v.entered+1) // the command may have ended just before
 		} else if h.clean && v.left != 0 {
 			last, end = max(v.left, v.entered+1), h.ended
 		}
