@@ -84,7 +84,7 @@ func TestTheModelFindsWrongScripts(t *testing.T) {
 		"ended shared holders stay":             {"grouped and now or '+inf'", "grouped and 0 or '+inf'"},
 		"one slot too many":                     {"count < tonumber", "count <= tonumber"},
 		"newcomers pass the queue":              {"waiters == 0 and admits(mode)", "admits(mode)"},
-		"a renewal shortens":                    {"if ms > time_left() then expire_after(ms) end\n  if value", "expire_after(ms)\n  if value"},
+		"a renewal shortens":                    {"ms > time_left() or exact and value == token", "true"},
 		"shared holders last as the shortest":   {"redis.call('zrange', HOLDERS, -1, -1, 'withscores')", "redis.call('zrange', HOLDERS, 0, 0, 'withscores')"},
 		"a release ignores the token":           {"if value == token then return held == 'exclusive' and holder or '' end", "if held == 'exclusive' then return holder end"},
 		"a fencing token stands still":          {"(tonumber(fence) or 0) + 1", "tonumber(fence) or clock + 1"},
@@ -99,17 +99,14 @@ func TestTheModelFindsWrongScripts(t *testing.T) {
 		"a failed run hides the last success":   {"if success(other) > success(run)", "if false"},
 		"a fast release hides the last success": {"string.find(ARGV[2], ':0 ', 1, true)", "true"},
 	} {
+		if !strings.Contains(takeScript().text+releaseScript().text, m.old) {
+			t.Fatalf("%s: no script contains %q", what, m.old)
+		}
 		if tried++; tried > 3 && os.Getenv("DLOCK_FULL") == "" {
-			break
+			continue
 		}
 		t.Run(what, func(t *testing.T) {
-			changed := 0
-			editScript = func(text string) string {
-				if strings.Contains(text, m.old) {
-					changed++
-				}
-				return strings.Replace(text, m.old, m.new, 1)
-			}
+			editScript = func(text string) string { return strings.Replace(text, m.old, m.new, 1) }
 			defer func() { editScript = nil; loadScripts() }()
 			loadScripts()
 			for range 20 {
@@ -117,7 +114,7 @@ func TestTheModelFindsWrongScripts(t *testing.T) {
 					return
 				}
 			}
-			t.Errorf("the model did not find it; %d scripts were changed", changed)
+			t.Error("the model did not find it")
 		})
 	}
 }
