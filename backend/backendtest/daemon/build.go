@@ -10,26 +10,29 @@ import (
 	"testing"
 )
 
+// noDebugInfo saves the compiler the work that the linker would discard.
+const noDebugInfo = "-gcflags=all=-dwarf=false"
+
 // Build builds a Go program from testscripts/servers/NAME, a module of its own, to path.
 func Build(path, name, program string) error {
 	module, err := Module(name)
 	if err != nil {
 		return err
 	}
-	c := exec.Command("go", "build", "-ldflags=-s -w", "-o", path, program)
+	c := exec.Command("go", "build", noDebugInfo, "-ldflags=-s -w", "-o", path, program)
 	c.Dir = module
 	return run(c)
 }
 
 // Install builds a Go program in the directory path. It names its version, as in example.com/program@v1.0.0.
 func Install(path, program string) error {
-	c := exec.Command("go", "install", "-ldflags=-s -w", program)
+	c := exec.Command("go", "install", noDebugInfo, "-ldflags=-s -w", program)
 	c.Env = append(os.Environ(), "GOBIN="+path)
 	return run(c)
 }
 
 func run(c *exec.Cmd) error {
-	c.Env = append(c.Environ(), "CGO_ENABLED=0")
+	c.Env = append(c.Environ(), "CGO_ENABLED=0", "GOGC=400") // the compiler trades memory for time
 	if out, err := c.CombinedOutput(); err != nil {
 		return fmt.Errorf("%w\n%s", err, out)
 	}
