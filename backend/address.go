@@ -24,6 +24,7 @@ type Scheme struct {
 	TLS      bool     // the connection uses TLS
 	Options  []string // options that may follow the "?", without those for TLS files
 	OwnTLS   bool     // Options has all options for TLS, and the service reads them
+	Ignored  []string // options of other clients that concern neither the place of a lock nor security; they are dropped
 }
 
 // AnyHosts is the MaxHosts of a scheme without a limit.
@@ -195,7 +196,7 @@ func (a *Address) readOptions(u *url.URL, s Scheme) (err error) {
 	if s.Port != "" && !s.OwnTLS {
 		known = slices.Concat(s.Options, tlsOptions)
 	}
-	if a.Options, err = urlOptions(u, known...); err != nil {
+	if a.Options, err = urlOptions(u, known, s.Ignored); err != nil {
 		return err
 	}
 	a.Files = TLSFiles{a.Options["ca"], a.Options["cert"], a.Options["key"], a.Options["server-name"]}
@@ -247,7 +248,7 @@ func InvalidURL(format string, args ...any) error {
 
 // urlOptions reads the options after the "?". Each must be known and be given once, with a value.
 // Errors show no values, and no name that may be part of a password with an unescaped "?".
-func urlOptions(u *url.URL, known ...string) (map[string]string, error) {
+func urlOptions(u *url.URL, known, ignored []string) (map[string]string, error) {
 	values, err := url.ParseQuery(u.RawQuery)
 	if err != nil { // ParseQuery skips what it cannot read
 		return nil, InvalidURL("cannot read the options after the ?. Write %% as %%25, and ; as %%3B")
@@ -259,6 +260,7 @@ func urlOptions(u *url.URL, known ...string) (map[string]string, error) {
 			options[name] = vs[0]
 		case slices.Contains(known, name):
 			return nil, InvalidURL("?%s must be given once, with a value", name)
+		case slices.Contains(ignored, name):
 		case strings.Contains(u.RawQuery, "@"):
 			return nil, InvalidURL("unknown option. Write a ? in a password as %%3F")
 		default:

@@ -94,6 +94,14 @@ type Hold interface {
 	Release(ctx context.Context, ran *Result) error
 }
 
+// Detacher is implemented by holds that can outlast their process (dlock run --min-hold).
+type Detacher interface {
+	// Detach takes the place of Release. It turns the hold into a lock like that of dlock acquire, whose lease ends
+	// after left, or as soon after that as the service allows. Nobody else gets the lock in between. It stores ran as
+	// Release does, and has the same errors. It releases a hold that was revoked.
+	Detach(ctx context.Context, left time.Duration, ran *Result) error
+}
+
 // LossReporter is implemented by holds of services that report the loss of a lock.
 type LossReporter interface {
 	// Lost returns a channel that delivers ErrLost or ErrRevoked when the lock is lost.
@@ -149,7 +157,7 @@ type Limits struct {
 }
 
 // Check returns an error for a request that the service cannot serve: ErrInvalid for a bad name,
-// token or mode, and ErrUnsupported for what this service lacks.
+// token, mode or TTL, and ErrUnsupported for what this service lacks.
 func (l Limits) Check(req Request) error {
 	if err := CheckName(req.Name); err != nil {
 		return err
@@ -160,6 +168,8 @@ func (l Limits) Check(req Request) error {
 	switch {
 	case !req.Mode.Valid():
 		return fmt.Errorf("%w mode %q", ErrInvalid, req.Mode)
+	case req.TTL <= 0 && (req.Detached || !l.NoDeadline):
+		return fmt.Errorf("%w TTL %v: a lease needs a positive length", ErrInvalid, req.TTL)
 	case !slices.Contains(l.Modes, req.Mode.Kind):
 		return fmt.Errorf("%w: %s:// has no locks of kind %q; redis://, consul:// and others have", ErrUnsupported, l.Kind, req.Mode.Kind)
 	case req.Detached && l.NoDetached != "":
@@ -178,7 +188,6 @@ type Counter interface {
 // Forgetter is implemented by services that keep data about free locks.
 type Forgetter interface {
 	// Forget removes all data about a free lock. The error is ErrInvalid if the lock is held or
-	// waited for. Fencing tokens start again at their first value, so use this only for names
-	// that will never be used again.
+	// waited for. If the name is used again, its fencing tokens are higher than before.
 	Forget(ctx context.Context, name string) error
 }

@@ -50,3 +50,17 @@ func ClockCheck(theirs, ours time.Time) Check {
 	}
 	return Good("clock", "%v %s this host's clock, which does no harm", ahead.Round(time.Millisecond), word)
 }
+
+// Location is one of the values that decide where a lock is.
+type Location struct {
+	What   string `json:"what"`   // "server", "database", "key", …
+	Value  string `json:"value"`  // without secrets
+	Source string `json:"source"` // "URL", "default", a variable or a file
+}
+
+// Locator is implemented by services that can say where they store a lock. Two hosts exclude each other if all
+// values are the same.
+type Locator interface {
+	// Locate returns where the lock with this name is. It sends no request.
+	Locate(name string) []Location
+}

@@ -30,6 +30,9 @@ type Owner struct {
 	Watched bool      `json:"watched,omitempty"` // another process of dlock holds the lock for PID, see dlock acquire --pid
 	Command string    `json:"command,omitempty"`
 	Reason  string    `json:"reason,omitempty"`
+
+	Replaces bool `json:"replaces,omitempty"` // it asked with dlock run --replace
+	MinHold  bool `json:"min_hold,omitempty"` // its command has ended, and Detacher.Detach has kept the lock
 }
 
 // Holder is a holder of a lock, as reported by the service.
@@ -73,23 +76,25 @@ type Waiter struct {
 	Owner   Owner
 	Mode    Mode
 	Waiting time.Duration // negative if unknown
+	Alive   bool          // the service sees its open connection or file. Otherwise it may have crashed within its lease
 }
 
 // Status is the state of one lock.
 type Status struct {
 	Name     string
 	Holders  []Holder
-	Waiters  []Waiter // in order, if the service knows it
-	Fence    uint64   // last fencing token, or 0 if there was none
-	Last     *LastRun // the last run that has ended, or nil if none is known
-	Problems []string // shown to people
-	Err      error    // set if the holders are unknown
+	Waiters  []Waiter      // in order, if the service knows it
+	Fence    uint64        // last fencing token, or 0 if there was none
+	Last     *LastRun      // the last run that has ended, or nil if none is known
+	Period   *PeriodRecord // as PeriodStore has it, or nil if none is stored
+	Problems []string      // shown to people
+	Err      error         // set if the holders are unknown
 }
 
 // Listed reports whether Inspect returns the lock if it gets no names: the lock is held or waited for, has a last
-// run, or cannot be read.
+// run or a period, or cannot be read.
 func (s Status) Listed() bool {
-	return len(s.Holders)+len(s.Waiters) > 0 || s.Last != nil || s.Err != nil
+	return len(s.Holders)+len(s.Waiters) > 0 || s.Last != nil || s.Period != nil || s.Err != nil
 }
 
 // InspectEach implements Backend.Inspect for services that look at one lock after another. Without names, it looks at
@@ -135,6 +140,10 @@ type LastRun struct {
 	// AfterSuccess is the time from the start of the last successful run to the start of this one. It is 0 if
 	// none is known. It has no meaning if this run was successful.
 	AfterSuccess time.Duration `json:",omitempty"`
+
+	// Tracked means that a release with PeriodStore made the run. Any other run may have been a periodic job, of
+	// which nothing else is stored.
+	Tracked bool `json:",omitempty"`
 }
 
 // Succeeded reports whether the command returned 0.

@@ -27,6 +27,14 @@ type Service struct {
 	// Crash makes the service believe that the holder's process has died. It is nil if it is
 	// enough to stop the renewals.
 	Crash func(b backend.Backend, h backend.Hold)
+
+	// Wipe removes all stored data of this service behind the back of its clients, as a restore of an empty backup
+	// or a restart without persistence does.
+	Wipe func()
+
+	// Newer changes what is stored about a held lock, in the namespace of Run, as if a later release with a
+	// higher format version had written it.
+	Newer func(name string)
 }
 
 // Run runs the tests of the suite in parallel, each with a fresh service, and with locks in

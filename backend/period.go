@@ -1,0 +1,28 @@
+package backend
+
+import (
+	"context"
+	"time"
+)
+
+// MaxPeriodSize is the size of the longest PeriodRecord.Text, in bytes.
+const MaxPeriodSize = 4096
+
+// PeriodRecord is what a service stores about the starts of a periodic job (dlock run --once-per).
+type PeriodRecord struct {
+	Text    []byte    // JSON that the service does not interpret, or nil if nothing is stored
+	Version string    // what the service needs to notice a change of Text
+	Now     time.Time // when it was read, on the clock that LastRun.Ago uses; also set without Text
+}
+
+// PeriodStore is implemented by services that store a PeriodRecord for each lock. The record is stored apart from
+// the lock and its last run, where earlier releases neither drop it nor stumble over it.
+type PeriodStore interface {
+	// LoadPeriod returns the record of a lock. It sees each SwapPeriod that has succeeded before.
+	LoadPeriod(ctx context.Context, name string) (PeriodRecord, error)
+
+	// SwapPeriod stores text if the record is still old, as LoadPeriod returned it, and reports whether it did. Of
+	// several calls with the same old, at most one succeeds. After an error, the outcome is unknown. A service whose
+	// data expires keeps the record at least for keep. The caller holds the lock, possibly in a shared mode.
+	SwapPeriod(ctx context.Context, name string, old PeriodRecord, text []byte, keep time.Duration) (bool, error)
+}
