@@ -1,0 +1,85 @@
+package held
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/boottime"
+)
+
+const (
+	// releaseLimit is the longest time that a release may take. The end of the lease can shorten it.
+	releaseLimit = 10 * time.Second
+	// leastLimit is the shortest time for a release, even after its context has ended. Some services keep a lock for
+	// longer than our lease, and timeout(1) sends a second signal that must not cancel the release.
+	leastLimit = 500 * time.Millisecond
+	// lostLimit is the time to release a lock that was lost. The service has forgotten the lock, or does not answer,
+	// and the lease ends soon.
+	lostLimit = time.Second
+	// overtime is how long a request may ignore the end of its context before it is abandoned.
+	overtime = time.Second
+)
+
+// Release ends the renewals and releases the lock, as backend.Hold does. It always has a time limit. After the end of
+// ctx, it goes on for at most half a second. Once it has succeeded, further calls do nothing.
+func (l *Lock) Release(ctx context.Context, ran *backend.Result) error {
+	return l.finish(ctx, func(ctx context.Context) error { return l.hold.Release(ctx, ran) })
+}
+
+// CanDetach reports whether the lock can outlast this process.
+func (l *Lock) CanDetach() bool {
+	_, ok := l.hold.(backend.Detacher)
+	return ok
+}
+
+// Detach is like Release, but the lock stays taken until minHold after its grant. That needs CanDetach, and does not
+// apply to a lock that was lost.
+func (l *Lock) Detach(ctx context.Context, minHold time.Duration, ran *backend.Result) error {
+	d, ok := l.hold.(backend.Detacher)
+	left := minHold - l.Age()
+	if !ok || left < time.Millisecond || l.Stop() != nil {
+		return l.Release(ctx, ran)
+	}
+	return l.finish(ctx, func(ctx context.Context) error { return d.Detach(ctx, left, ran) })
+}
+
+func (l *Lock) finish(ctx context.Context, request func(context.Context) error) error {
+	l.releasing.Lock()
+	defer l.releasing.Unlock()
+	if l.released {
+		return nil
+	}
+	limit := releaseLimit
+	if lost := l.Stop(); lost != nil && !errors.Is(lost, backend.ErrRevoked) {
+		limit = lostLimit
+	}
+	if lease := l.Lease(); lease.Ends() {
+		limit = min(limit, lease.Deadline().Sub(boottime.Now()))
+	}
+	err := limited(ctx, limit, request)
+	l.released = err == nil
+	return err
+}
+
+// limited sends a last request. It cancels the request after limit, or leastLimit after the end of hurry.
+func limited(hurry context.Context, limit time.Duration, request func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(hurry), max(limit, leastLimit))
+	defer cancel()
+	defer context.AfterFunc(hurry, func() { time.AfterFunc(leastLimit, cancel) })()
+	answer := make(chan error, 1)
+	go func() { answer <- request(ctx) }()
+	select {
+	case err := <-answer:
+		return err
+	case <-ctx.Done():
+	}
+	select {
+	case err := <-answer:
+		return err
+	case <-time.After(overtime):
+		return fmt.Errorf("%w to the release", backend.ErrNoAnswer)
+	}
+}
