@@ -12,7 +12,7 @@ import (
 type Event struct {
 	Kind      EventKind
 	Signal    syscall.Signal // Stopping, Killing: the signal that dlock received; 0 for MaxRun
-	Grace     time.Duration  // Stopping, StoppingBackground: the time until SIGKILL
+	Grace     time.Duration  // Stopping, StoppingBackground: the time until SIGKILL. Killed: the time since SIGTERM, or 0
 	Processes []Named        // the processes concerned, where there are any
 	Err       error          // Unguarded
 }
@@ -28,6 +28,7 @@ const (
 	NotPermitted                          // we lack the permission to signal some processes
 	Remaining                             // some processes are still alive at the end of the deadline
 	Unguarded                             // the guard process ended and cannot be replaced yet
+	Killed                                // SIGKILL was sent, because the grace period or the lease is over
 )
 
 // Named is a process with the name of its program.

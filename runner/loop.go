@@ -186,6 +186,7 @@ func (l *loop) outcome() Result {
 		r = resultOf(l.status)
 	}
 	r.Cause, r.Left = l.stop.cause, l.stop.left
+	r.Terminated = l.stop.scope == everything
 	if l.sharesGroup && r.Cause == Ended && (r.Signal == unix.SIGINT || r.Signal == unix.SIGQUIT) {
 		r.DieBy = r.Signal
 	}

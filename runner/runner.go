@@ -45,6 +45,11 @@ type Spec struct {
 
 	// Report receives what a person should know. Wait calls it. It may be nil.
 	Report func(Event)
+
+	// Survivors counts if Background is Wait.
+	//
+	// Deprecated: Use Background.
+	Survivors Background
 }
 
 // Background says what happens to processes that the command leaves in its process group.
@@ -78,6 +83,8 @@ type Result struct {
 	// DieBy is SIGINT or SIGQUIT if that signal ended the command in the foreground of a
 	// terminal. The caller should Die of it too, which ends the loop of a shell script.
 	DieBy syscall.Signal
+	// Terminated means that the command was told to end, so its work may be incomplete even if Code is 0.
+	Terminated bool
 }
 
 // Command is a command that was started.
@@ -113,6 +120,9 @@ var ErrLate = errors.New("the deadline came before the command could start")
 // kills this process if it is stopped just before it would start a command, and is still
 // stopped at the deadline.
 func Start(spec Spec) (*Command, error) {
+	if spec.Background == Wait {
+		spec.Background = spec.Survivors
+	}
 	c := &Command{
 		spec:        spec,
 		guard:       spec.Guard,

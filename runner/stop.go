@@ -48,6 +48,7 @@ func (l *loop) lookAtClock() {
 	if reached(now, deadline.kill) {
 		l.setCause(Deadline)
 		l.stop.scope = everything
+		l.report(Event{Kind: Killed})
 		l.kill()
 		return
 	}
@@ -57,6 +58,7 @@ func (l *loop) lookAtClock() {
 		l.stop.scope = everything
 	}
 	if reached(now, l.stop.killAt) {
+		l.report(Event{Kind: Killed})
 		l.kill()
 		return
 	}
