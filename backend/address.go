@@ -2,11 +2,9 @@ package backend
 
 import (
 	"crypto/tls"
-	"crypto/x509"
 	"fmt"
 	"net"
 	"net/url"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -45,85 +43,49 @@ type Address struct {
 // Login is a user name with a password. Both may be empty.
 type Login struct{ User, Password string }
 
-// Settings are what a lock service needs to know beside its URL.
-type Settings struct {
-	Namespace    string // prefix of all lock names
-	NamespaceSet bool   // false: the service uses its default
-
-	// Reread returns the URL again, since the file that contains it may have a new password.
-	Reread func() (string, error)
-
-	Warn   func(msg string) // prints a warning about a risk for locks
-	Note   func(msg string) // prints what a person should know
-	Detail func(msg string) // prints what only --verbose shows
-}
-
-// NamespaceOr returns the namespace, or other if the user did not choose one.
-func (s Settings) NamespaceOr(other string) string {
-	if s.NamespaceSet {
-		return s.Namespace
-	}
-	return other
-}
-
-// NamespaceBelow returns the namespace of locks below a prefix. By default, they have none, since the prefix keeps them
-// apart from others already. Without a prefix, the default is "dlock".
-func (s Settings) NamespaceBelow(prefix string) string {
-	if prefix != "" {
-		return s.NamespaceOr("")
-	}
-	return s.NamespaceOr("dlock")
-}
-
-// Reload returns a function for Reloader.Read that reads the URL again and parses it.
-func Reload[O any](s Settings, parse func(raw string) (O, error)) func() (O, error) {
-	if s.Reread == nil {
-		return nil
-	}
-	return func() (O, error) {
-		raw, err := s.Reread()
-		if err != nil {
-			return *new(O), err
-		}
-		return parse(raw)
-	}
-}
-
-// SchemeOf returns the scheme of a URL in small letters, or "".
-func SchemeOf(raw string) string {
-	name, _, found := strings.Cut(raw, "://")
-	if !found {
-		return ""
-	}
-	return strings.ToLower(name)
-}
-
 // ParseAddress parses a URL of one of these schemes, and reads the TLS files that it names. All
 // errors are ErrInvalid, and show no part of the URL that may belong to a password.
 func ParseAddress(raw string, schemes []Scheme) (Address, error) {
-	i := slices.IndexFunc(schemes, func(s Scheme) bool { return s.Name == SchemeOf(raw) })
+	name, rest := cutScheme(raw)
+	i := slices.IndexFunc(schemes, func(s Scheme) bool { return s.Name == name })
 	if i < 0 {
 		return Address{}, InvalidURL("expected %s", schemes[0].Form)
 	}
-	s, a := schemes[i], Address{Scheme: schemes[i].Name}
-	_, rest, _ := strings.Cut(raw, "://")
-	authority, tail := rest, ""
-	if i := strings.IndexAny(rest, "/?#"); i >= 0 {
-		authority, tail = rest[:i], rest[i:]
+	s, a := schemes[i], Address{Scheme: name}
+	if strings.ContainsFunc(rest, func(r rune) bool { return r < ' ' || r == 0x7f }) {
+		return a, InvalidURL("it contains a line break or another control character")
 	}
-	u, err := url.Parse("x://host" + tail)
-	if err != nil || strings.Contains(tail, "#") {
+	authority, tail := cutAuthority(rest, s)
+	path, query, _ := strings.Cut(tail, "?")
+	decoded, err := url.PathUnescape(path)
+	isFile := authority == "" && s.MaxHosts == 0
+	switch {
+	case err != nil || strings.Contains(tail, "#"):
 		return a, InvalidURL("expected %s. Write # as %%23 and %% as %%25", s.Form)
-	}
-	a.Path = u.Path
-	if strings.Contains(u.EscapedPath(), "@") {
+	case strings.Contains(path, "@") && !isFile:
 		// An unescaped "/" in a password makes the rest of the password look like a path.
 		return a, InvalidURL("unexpected @ in the path. Write a / in a password as %%2F, and an @ in the path as %%40")
+	case name != "file" && hasSecretOption(decoded):
+		return a, misplacedOption()
 	}
+	a.Path = decoded
 	if err := a.readHosts(authority, s); err != nil {
 		return a, err
 	}
-	return a, a.readOptions(u, s)
+	return a, a.readOptions(query, s)
+}
+
+// cutAuthority splits a URL without its scheme before the path. A password may contain "/", "?" and "#" where the text
+// before that character cannot be a host, as in "user:a/b@host". So no valid URL changes its meaning.
+func cutAuthority(rest string, s Scheme) (authority, tail string) {
+	end := func(from int) int { return from + strings.IndexAny(rest[from:]+"/", "/?#") }
+	i := end(0)
+	at := strings.LastIndexByte(beforeOptions(rest), '@')
+	last := rest[strings.LastIndexByte(rest[:i], '@')+1 : i]
+	if at > i && s.MaxHosts > 0 && strings.Contains(last, ":") && slices.ContainsFunc(strings.Split(last, ","), invalidHost) {
+		i = end(at)
+	}
+	return rest[:i], rest[i:]
 }
 
 // readHosts reads the part of a URL that names hosts and logins.
@@ -134,9 +96,10 @@ func (a *Address) readHosts(authority string, s Scheme) error {
 	}
 	for _, entry := range entries {
 		at := strings.LastIndexByte(entry, '@')
-		login, err := parseLogin(entry[:max(at, 0)])
-		if err != nil {
-			return InvalidURL("cannot read the password. Write @ , / ? # and %% in it as %%40 %%2C %%2F %%3F %%23 and %%25")
+		user, password, _ := strings.Cut(entry[:max(at, 0)], ":")
+		login := Login{decodeCredential(user), decodeCredential(password)}
+		if hasSecretOption(user) || hasSecretOption(entry[at+1:]) {
+			return misplacedOption()
 		}
 		if a.Login == (Login{}) {
 			a.Login = login
@@ -163,19 +126,23 @@ func (a *Address) readHosts(authority string, s Scheme) error {
 	return nil
 }
 
-func parseLogin(text string) (Login, error) {
-	u, err := url.Parse("x://" + text + "@host")
-	if err != nil {
-		return Login{}, err
+// decodeCredential decodes a user name or a password. One with a "%" that starts no escape was not encoded at all.
+func decodeCredential(text string) string {
+	if decoded, err := url.PathUnescape(text); err == nil {
+		return decoded
 	}
-	password, _ := u.User.Password()
-	return Login{u.User.Username(), password}, nil
+	return text
+}
+
+func invalidHost(host string) bool {
+	_, ok := hostPort(host, "1")
+	return !ok
 }
 
 // hostPort returns host:port for a host that may lack its port.
 func hostPort(host, port string) (string, bool) {
 	u, err := url.Parse("x://" + host)
-	if err != nil || u.Host != host || strings.ContainsFunc(host, func(r rune) bool { return r > unicode.MaxASCII }) {
+	if err != nil || u.Host != host || strings.ContainsAny(host, "=&;") || strings.ContainsFunc(host, func(r rune) bool { return r > unicode.MaxASCII }) {
 		return "", false // resolvers expect names in ASCII
 	}
 	if u.Port() != "" {
@@ -191,12 +158,12 @@ func hostPort(host, port string) (string, bool) {
 var tlsOptions = []string{"ca", "cert", "key", "server-name"}
 
 // readOptions reads the part of a URL after the "?".
-func (a *Address) readOptions(u *url.URL, s Scheme) (err error) {
+func (a *Address) readOptions(query string, s Scheme) (err error) {
 	known := s.Options
 	if s.Port != "" && !s.OwnTLS {
 		known = slices.Concat(s.Options, tlsOptions)
 	}
-	if a.Options, err = urlOptions(u, known, s.Ignored); err != nil {
+	if a.Options, err = urlOptions(query, known, s.Ignored); err != nil {
 		return err
 	}
 	a.Files = TLSFiles{a.Options["ca"], a.Options["cert"], a.Options["key"], a.Options["server-name"]}
@@ -244,57 +211,4 @@ func (a Address) Show(options ...string) string {
 // InvalidURL returns an ErrInvalid about a backend URL.
 func InvalidURL(format string, args ...any) error {
 	return fmt.Errorf("%w backend URL: %s", ErrInvalid, fmt.Sprintf(format, args...))
-}
-
-// urlOptions reads the options after the "?". Each must be known and be given once, with a value.
-// Errors show no values, and no name that may be part of a password with an unescaped "?".
-func urlOptions(u *url.URL, known, ignored []string) (map[string]string, error) {
-	values, err := url.ParseQuery(u.RawQuery)
-	if err != nil { // ParseQuery skips what it cannot read
-		return nil, InvalidURL("cannot read the options after the ?. Write %% as %%25, and ; as %%3B")
-	}
-	options := map[string]string{}
-	for name, vs := range values {
-		switch {
-		case slices.Contains(known, name) && len(vs) == 1 && vs[0] != "":
-			options[name] = vs[0]
-		case slices.Contains(known, name):
-			return nil, InvalidURL("?%s must be given once, with a value", name)
-		case slices.Contains(ignored, name):
-		case strings.Contains(u.RawQuery, "@"):
-			return nil, InvalidURL("unknown option. Write a ? in a password as %%3F")
-		default:
-			return nil, InvalidURL("unknown option ?%s. Known options: %s", name, strings.Join(known, " "))
-		}
-	}
-	return options, nil
-}
-
-// TLSFiles are the files for a TLS connection. All of them are optional.
-type TLSFiles struct{ CA, Cert, Key, ServerName string }
-
-// Config reads the files. Errors are ErrInvalid.
-func (f TLSFiles) Config() (*tls.Config, error) {
-	if (f.Cert == "") != (f.Key == "") {
-		return nil, InvalidURL("use ?cert and ?key together")
-	}
-	c := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: f.ServerName}
-	if f.CA != "" {
-		pem, err := os.ReadFile(f.CA)
-		if err != nil {
-			return nil, InvalidURL("?ca: %v", err)
-		}
-		c.RootCAs = x509.NewCertPool()
-		if !c.RootCAs.AppendCertsFromPEM(pem) {
-			return nil, InvalidURL("?ca: %s contains no certificate", f.CA)
-		}
-	}
-	if f.Cert != "" {
-		pair, err := tls.LoadX509KeyPair(f.Cert, f.Key)
-		if err != nil {
-			return nil, InvalidURL("?cert and ?key: %v", err)
-		}
-		c.Certificates = []tls.Certificate{pair}
-	}
-	return c, nil
 }

@@ -52,6 +52,9 @@ type Request struct {
 	NoWait   bool // fail with a *BusyError instead of waiting
 	Detached bool // keep the lock after this process has ended, until its lease ends
 
+	// TailIsBusy ends a wait with a *BusyError when the service names a holder that has Owner.MinHold.
+	TailIsBusy bool
+
 	Owner Owner // its Kind is Detached if Detached is set, and otherwise Run
 
 	// Waiting, if set, is called before Acquire starts to wait. If it returns an error,
@@ -61,6 +64,11 @@ type Request struct {
 	// Failed, if set, is called with an error after each try that is repeated because the
 	// service does not work, and with nil when the service works again. See Failures.
 	Failed func(error)
+}
+
+// Waits reports whether the request waits for these holders.
+func (r Request) Waits(holders []Holder) bool {
+	return !r.NoWait && !(r.TailIsBusy && slices.ContainsFunc(holders, func(h Holder) bool { return h.Owner.MinHold }))
 }
 
 // longestWaitingTTL is a longer lease than a waiter needs.
@@ -163,7 +171,7 @@ func (l Limits) Check(req Request) error {
 		return err
 	}
 	if id, err := uuid.Parse(req.Token); err != nil || id.String() != req.Token {
-		return fmt.Errorf("%w token %q: expected a UUID in small letters", ErrInvalid, req.Token)
+		return fmt.Errorf("%w token %q: expected a UUID in lower case", ErrInvalid, req.Token)
 	}
 	switch {
 	case !req.Mode.Valid():

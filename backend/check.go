@@ -64,3 +64,11 @@ type Locator interface {
 	// Locate returns where the lock with this name is. It sends no request.
 	Locate(name string) []Location
 }
+
+// Locate returns where b stores a lock, or nil if it cannot say.
+func Locate(b Backend, name string) []Location {
+	if l, ok := b.(Locator); ok {
+		return l.Locate(name)
+	}
+	return nil
+}

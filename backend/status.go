@@ -46,6 +46,7 @@ type Holder struct {
 	Left    time.Duration
 	Extra   time.Duration // as in Lease
 	Revoked bool          // dlock run was told to stop its command
+	Tail    bool          // the same as Owner.MinHold
 }
 
 // Match returns the only holder whose token starts with prefix. Holders that are other programs have no token.
@@ -119,6 +120,9 @@ func InspectEach(ctx context.Context, names []string, list func(context.Context)
 	}
 	return found, nil
 }
+
+// ExitUnknown is the Result.ExitCode of a process that has ended, but was not a child of dlock.
+const ExitUnknown = -1
 
 // Result says how a command ended that ran under a lock.
 type Result struct {

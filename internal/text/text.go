@@ -35,7 +35,23 @@ func ShellQuote(s string) string {
 	if s != "" && !strings.HasPrefix(s, "-") && strings.TrimFunc(s, plain) == "" {
 		return s
 	}
+	if Safe(s) != s {
+		return printfQuote(s)
+	}
 	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
+}
+
+// printfQuote quotes a text that cannot be printed as it is. Not every shell knows $'…'.
+func printfQuote(s string) string {
+	var format strings.Builder
+	for i, c := range []byte(s) {
+		if c < ' ' || c > '~' || strings.IndexByte(`'"\%!`, c) >= 0 || i == 0 && c == '-' {
+			fmt.Fprintf(&format, `\%03o`, c)
+		} else {
+			format.WriteByte(c)
+		}
+	}
+	return `"$(printf '` + format.String() + `')"`
 }
 
 // Short rounds a duration for people: 0.4s, 3m12s, 2h05m, 3d4h.
