@@ -15,10 +15,11 @@ import (
 
 // Time limits for all services.
 const (
-	tryLimit      = 3 * time.Second // for one Try, since another one follows
-	firstLimit    = time.Second     // minimum for the first Try, even if the deadline of ctx is earlier
-	outageLimit   = time.Minute     // give up if the service has not worked for this long
-	noWaitLimit   = time.Second     // the same with Request.NoWait
+	tryLimit      = 3 * time.Second  // for one Try, since another one follows
+	lastTryLimit  = 24 * time.Second // the same after several that were too slow
+	firstLimit    = time.Second      // minimum for the first Try, even if the deadline of ctx is earlier
+	outageLimit   = time.Minute      // give up if the service has not worked for this long
+	noWaitLimit   = time.Second      // the same with Request.NoWait
 	withdrawLimit = time.Second
 	releaseLimit  = 2 * time.Second // for one try to release
 	recently      = time.Second     // a service that answered within this time counts as working
@@ -49,7 +50,7 @@ type Driver interface {
 // wraps the context's cause; if the service did not work at that moment, it is also
 // backend.ErrUnavailable and says why.
 func Acquire(ctx context.Context, req backend.Request, d Driver) (backend.Hold, error) {
-	hold, err := acquire(ctx, req, d)
+	hold, err := acquire(ctx, req, &timedDriver{d, tryLimit})
 	if err == nil {
 		return hold, nil
 	}
@@ -64,7 +65,7 @@ func acquire(ctx context.Context, req backend.Request, d Driver) (backend.Hold, 
 	defer cancel()
 	hold, err := try(first, req, d, time.Time{})
 	busy, isBusy := errors.AsType[*backend.BusyError](err)
-	if !isBusy || req.NoWait {
+	if !isBusy || !req.Waits(busy.Holders) {
 		return hold, err
 	}
 	if req.Waiting != nil {
@@ -73,7 +74,7 @@ func acquire(ctx context.Context, req backend.Request, d Driver) (backend.Hold, 
 		}
 	}
 	pause := firstPause
-	for isBusy {
+	for isBusy && req.Waits(busy.Holders) {
 		answered := time.Now()
 		switch err := d.Wait(ctx); {
 		case ctx.Err() != nil:
@@ -89,7 +90,7 @@ func acquire(ctx context.Context, req backend.Request, d Driver) (backend.Hold, 
 			pause = min(2*pause, lastPause)
 		}
 		hold, err = try(ctx, req, d, answered)
-		_, isBusy = errors.AsType[*backend.BusyError](err)
+		busy, isBusy = errors.AsType[*backend.BusyError](err)
 	}
 	return hold, err
 }
@@ -104,7 +105,7 @@ func try(ctx context.Context, req backend.Request, d Driver, answered time.Time)
 	began := time.Now()
 	failures := backend.Failures{Tell: req.Failed}
 	for pause := firstPause; ; pause = min(2*pause, lastPause) {
-		hold, err := tryOnce(ctx, d)
+		hold, err := d.Try(ctx)
 		if err == nil || !backend.Retryable(err) {
 			failures.End()
 			return hold, err
@@ -119,39 +120,30 @@ func try(ctx context.Context, req backend.Request, d Driver, answered time.Time)
 	}
 }
 
-func tryOnce(ctx context.Context, d Driver) (backend.Hold, error) {
-	ctx, cancel := limited(ctx, tryLimit)
+// timedDriver limits the time of each Try. The limit doubles when a Try has used it up, since a connection that always
+// takes longer would never succeed.
+type timedDriver struct {
+	Driver
+	limit time.Duration
+}
+
+func (d *timedDriver) Try(ctx context.Context) (backend.Hold, error) {
+	end := time.Now().Add(d.limit)
+	ctx, cancel := context.WithDeadline(ctx, end)
 	defer cancel()
-	return d.Try(ctx)
-}
-
-// dated is a context whose Done does not watch its deadline.
-type dated struct {
-	context.Context
-	deadline time.Time
-}
-
-// Deadline returns the deadline.
-func (d dated) Deadline() (time.Time, bool) { return d.deadline, !d.deadline.IsZero() }
-
-// WithoutTimers is for services whose client library watches the deadlines of its requests. The time limits of this
-// package then need no timers, which cost 5 µs for each request.
-func WithoutTimers(ctx context.Context) context.Context {
-	deadline, _ := ctx.Deadline()
-	return dated{ctx, deadline}
-}
-
-// limited returns a context that ends after d at the latest.
-func limited(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
-	c, ok := ctx.(dated)
-	if !ok {
-		return context.WithTimeout(ctx, d)
+	hold, err := d.Driver.Try(ctx)
+	if !time.Now().Before(end) {
+		d.limit = min(2*d.limit, lastTryLimit)
+	} else if !backend.Retryable(err) {
+		d.limit = tryLimit
 	}
-	if end := time.Now().Add(d); c.deadline.IsZero() || end.Before(c.deadline) {
-		c.deadline = end
-	}
-	return c, func() {}
+	return hold, err
 }
+
+// WithoutTimers returns ctx.
+//
+// Deprecated: Pass the context itself.
+func WithoutTimers(ctx context.Context) context.Context { return ctx }
 
 // interrupted returns the error for a request that ended because ctx did. If the service did not
 // work at that moment, err says why. A service that has just answered works.
@@ -180,25 +172,31 @@ func Sleep(ctx context.Context, d time.Duration) error {
 // outcome it means that this try released the lock, so Release returns nil.
 func Release(ctx context.Context, try func(context.Context) error) error {
 	maybeReleased := false
-	for pause := firstPause; ; pause = min(2*pause, lastPause) {
-		err := releaseOnce(ctx, try)
-		switch {
-		case errors.Is(err, backend.ErrLost) && maybeReleased:
+	return Retry(ctx, func(ctx context.Context) error {
+		err := try(ctx)
+		if errors.Is(err, backend.ErrLost) && maybeReleased {
 			return nil
-		case err == nil, !backend.Retryable(err):
-			return err
 		}
 		maybeReleased = maybeReleased || !backend.Unchanged(err)
-		if Sleep(ctx, pause) != nil {
+		return err
+	})
+}
+
+// Retry calls try until it succeeds, ctx ends or another call cannot help. Each call has a time limit, which doubles when
+// a call has used it up.
+func Retry(ctx context.Context, try func(context.Context) error) error {
+	limit := releaseLimit
+	for pause := firstPause; ; pause = min(2*pause, lastPause) {
+		brief, cancel := context.WithTimeout(ctx, limit)
+		err := try(brief)
+		if brief.Err() != nil {
+			limit = min(2*limit, lastTryLimit)
+		}
+		cancel()
+		if !backend.Retryable(err) || Sleep(ctx, pause) != nil {
 			return err
 		}
 	}
-}
-
-func releaseOnce(ctx context.Context, try func(context.Context) error) error {
-	ctx, cancel := limited(ctx, releaseLimit)
-	defer cancel()
-	return try(ctx)
 }
 
 const (
