@@ -1,0 +1,164 @@
+package schedule
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/backend/contend"
+	"github.com/dlock/dlock/internal/boottime"
+)
+
+// Options say when a job runs. With the zero value, it always does.
+type Options struct {
+	Period      Period
+	RetryFailed bool // only a success uses up the period
+}
+
+// Job is one run of a command that may be periodic. Call its methods while the lock is held. They accept nil.
+type Job struct {
+	store   backend.PeriodStore
+	name    string
+	request request
+	waited  func() time.Duration
+	claimed bool // the service may have stored this start
+}
+
+// Ask notes the time at which a run asks for its lock, which decides its period. It sends no request.
+func Ask(b backend.Backend, req backend.Request, command []string, o Options) (*Job, error) {
+	store, ok := b.(backend.PeriodStore)
+	if !ok && o.Period.length > 0 {
+		return nil, fmt.Errorf("%w: this lock cannot remember the runs of --once-per", backend.ErrUnsupported)
+	} else if !ok {
+		return nil, nil
+	}
+	began := boottime.Now()
+	return &Job{
+		store: store, name: req.Name, request: o.request(req, command, time.Now()),
+		waited: func() time.Duration { return boottime.Now().Sub(began) },
+	}, nil
+}
+
+func (o Options) request(req backend.Request, command []string, now time.Time) request {
+	s := start{
+		Token: req.Token, Host: shortHost(req.Owner.Host), Period: o.Period.String(), Length: o.Period.length,
+		Command: fingerprint(command), Asked: now.Round(0).UTC(),
+	}
+	s.From, s.To = o.Period.window(s.Asked)
+	return request{start: s, retryFailed: o.RetryFailed}
+}
+
+// fingerprint recognises a job whose period was changed. It is short, since the arguments may contain a password.
+func fingerprint(command []string) uint16 {
+	sum := sha256.Sum256([]byte(strings.Join(command, "\x00")))
+	return binary.BigEndian.Uint16(sum[:])
+}
+
+func shortHost(host string) string { return fmt.Sprintf("%.64s", host) }
+
+// Time limits, with all retries.
+const (
+	recordLimit = 10 * time.Second
+	minorLimit  = 2 * time.Second // for a change that this run does not depend on
+)
+
+// Claim records that the job starts now. If its period is used up, Claim returns the run that did so, and the job must
+// not start. Last is Grant.Last.
+func (j *Job) Claim(ctx context.Context, last *backend.LastRun) (skip *backend.LastRun, err error) {
+	if j == nil {
+		return nil, nil
+	}
+	if j.request.Length == 0 {
+		j.preserve(ctx, last)
+		return nil, nil
+	}
+	err = j.update(ctx, recordLimit, func(starts []start, r request) ([]start, error) {
+		next, usedBy, err := decide(starts, last, r)
+		if skip = nil; usedBy != nil {
+			skip = new(usedBy.run(r.Started))
+		}
+		j.claimed = j.claimed || usedBy == nil && err == nil
+		return next, err
+	})
+	if skip != nil {
+		return skip, nil // only a repair may have failed
+	}
+	return nil, err
+}
+
+// preserve copies the last run of an earlier release, which this run is about to replace. A failure must not keep a job
+// from running that is not periodic itself.
+func (j *Job) preserve(ctx context.Context, last *backend.LastRun) {
+	if last != nil && !last.Tracked {
+		_ = j.update(ctx, minorLimit, func(starts []start, r request) ([]start, error) { return withUntracked(starts, last, r), nil })
+	}
+}
+
+// Finish records how the job ended. Without that, it counts as crashed.
+func (j *Job) Finish(ctx context.Context, ran *backend.Result) error {
+	if j == nil || !j.claimed || ran == nil {
+		return nil
+	}
+	limit := minorLimit
+	if ran.ExitCode == 0 {
+		limit = recordLimit
+	}
+	return j.update(ctx, limit, func(starts []start, _ request) ([]start, error) {
+		if i := slices.IndexFunc(starts, j.isOwn); i >= 0 {
+			starts[i].Result = ran
+		}
+		return starts, nil
+	})
+}
+
+// Undo gives the period back, since the command did not start. Call it also after an error of Claim.
+func (j *Job) Undo(ctx context.Context) error {
+	if j == nil || !j.claimed {
+		return nil
+	}
+	return j.update(ctx, minorLimit, func(starts []start, _ request) ([]start, error) { return slices.DeleteFunc(starts, j.isOwn), nil })
+}
+
+func (j *Job) isOwn(s start) bool { return s.Token == j.request.Token }
+
+// edit returns the starts to store. It may change its argument.
+type edit func([]start, request) ([]start, error)
+
+// update stores the result of an edit. It repeats the edit after a conflict or an outage.
+func (j *Job) update(ctx context.Context, limit time.Duration, e edit) error {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	return contend.Retry(ctx, func(ctx context.Context) error { return j.updateOnce(ctx, e) })
+}
+
+func (j *Job) updateOnce(ctx context.Context, e edit) error {
+	old, err := j.store.LoadPeriod(ctx, j.name)
+	if err != nil {
+		return err
+	}
+	rec, err := decode(old.Text)
+	if err != nil {
+		return err
+	}
+	r := j.request
+	r.Started, r.waited = old.Now.Round(0).UTC(), j.waited()
+	starts, err := e(slices.Clone(rec.Starts), r)
+	// A write without an answer may have reached only some of the servers, so this run always repeats its own.
+	if err != nil || slices.Equal(starts, rec.Starts) && !j.claimed {
+		return err
+	}
+	rec.Starts = starts
+	text, err := rec.encode()
+	if err != nil {
+		return err
+	}
+	if swapped, err := j.store.SwapPeriod(ctx, j.name, old, text, rec.lifetime()); swapped || err != nil {
+		return err
+	}
+	return fmt.Errorf("%w: others keep changing the record of --once-per", backend.ErrUnavailable)
+}
