@@ -2,7 +2,7 @@ package cmd
 
 import (
 	"errors"
-	"os"
+	"slices"
 	"strings"
 
 	"github.com/dlock/dlock/backend"
@@ -16,10 +16,7 @@ func (a *app) openURL(raw, source string) (backend.Backend, error) {
 
 // openFileURL opens the service whose URL is in a file.
 func (a *app) openFileURL(path string) (backend.Backend, error) {
-	return a.openSource(path, func() (string, error) {
-		text, err := os.ReadFile(path)
-		return withoutComments(string(text)), err
-	})
+	return a.openSource(path, func() (string, error) { return a.settings.readURL(path) })
 }
 
 // openSource opens the service whose URL read returns. The URL may contain a password, so no
@@ -49,6 +46,7 @@ func (a *app) openSource(source string, read func() (string, error)) (backend.Ba
 	}
 	b, err := open(raw, backend.Settings{
 		Namespace: a.settings.namespace, NamespaceSet: a.settings.namespaceSet, Reread: reread,
+		Alert:  func(msg string) { a.ui.warn("", "%s", msg) },
 		Warn:   func(msg string) { a.ui.advise("", "%s", msg) },
 		Note:   func(msg string) { a.ui.note("", "%s", msg) },
 		Detail: func(msg string) { a.ui.detail("", "%s", msg) },
@@ -56,5 +54,19 @@ func (a *app) openSource(source string, read func() (string, error)) (backend.Ba
 	if errors.Is(err, backend.ErrInvalid) {
 		return nil, usageError("%s: %v", source, err)
 	}
+	if err == nil && a.settings.emptyNamespace && !sameAsDefault(b, open, raw) {
+		a.ui.warn("", "DLOCK_NAMESPACE is empty, so hosts without this variable use other locks. Unset it, or pass --namespace '' if you mean that")
+	}
 	return b, err
+}
+
+// sameAsDefault reports whether b has the locks that the URL names with the default namespace.
+func sameAsDefault(b backend.Backend, open services.Opener, raw string) bool {
+	discard := func(string) {}
+	other, err := open(raw, backend.Settings{Alert: discard, Warn: discard, Note: discard, Detail: discard})
+	if err != nil {
+		return false
+	}
+	defer other.Close()
+	return slices.EqualFunc(backend.Locate(b, "NAME"), backend.Locate(other, "NAME"), func(x, y backend.Location) bool { return x.Value == y.Value })
 }

@@ -20,6 +20,8 @@ type settings struct {
 	backend, backendFile string
 	namespace            string
 	namespaceSet         bool
+	emptyNamespace       bool   // DLOCK_NAMESPACE is set to nothing, which may be an accident
+	piped                []byte // what the backend file contained, if it can be read only once
 	backendSource        string // the flag or variable that names the service; empty for the default
 	repeated             string // the user's own flags, for commands that hints suggest
 	quiet, verbose       bool
@@ -29,7 +31,7 @@ type settings struct {
 func (s *settings) addFlags(flags flagSet) {
 	flags.StringVarP(&s.backend, "backend", "b", "", "`URL` of the lock service: file:///DIR, redis://HOST, … (default: local files; $DLOCK_BACKEND)")
 	flags.StringVar(&s.backendFile, "backend-file", "", "read that URL from `FILE` ($DLOCK_BACKEND_FILE)")
-	flags.StringVar(&s.namespace, "namespace", "", "`PREFIX` for lock names (default \"dlock\", none for files; $DLOCK_NAMESPACE)")
+	flags.StringVar(&s.namespace, "namespace", "", "`PREFIX` for lock names (default \"dlock\"; none for files, Kubernetes, and below a prefix in the URL; $DLOCK_NAMESPACE)")
 	flags.BoolVarP(&s.quiet, "quiet", "q", false, "print errors only, and nothing if the lock is busy ($DLOCK_QUIET)")
 	flags.BoolVarP(&s.verbose, "verbose", "v", false, "report progress, even without a terminal")
 	flags.StringVar(&s.logFormat, "log-format", "text", "`FORMAT` of messages: text or json ($DLOCK_LOG_FORMAT)")
@@ -58,7 +60,7 @@ func (s *settings) fromEnv(flags flagSet, lookup func(string) (string, bool)) er
 	s.repeated = repeatedFlags(flags)
 	s.namespaceSet = flags.Changed("namespace")
 	if v, ok := lookup("DLOCK_NAMESPACE"); ok && !s.namespaceSet {
-		s.namespace, s.namespaceSet = v, true
+		s.namespace, s.namespaceSet, s.emptyNamespace = v, true, v == ""
 	}
 	if s.namespace != "" {
 		if err := backend.CheckName(s.namespace); err != nil {
@@ -82,7 +84,7 @@ func repeatedFlags(flags flagSet) string {
 			values = list.GetSlice()
 		}
 		value := values[0]
-		if len(values) > 1 || strings.ContainsAny(value, "@?") {
+		if len(values) > 1 || name != "namespace" && strings.ContainsAny(value, "@?=") {
 			value = "URL"
 		}
 		words.WriteString(" --" + name + " " + text.ShellQuote(value))
@@ -128,6 +130,9 @@ func (s *settings) findBackend(flags flagSet, lookup func(string) (string, bool)
 
 // environ returns the variables that select the same lock service in a dlock that we start.
 func (s *settings) environ() []string {
+	if url, err := urlInFile(string(s.piped)); err == nil && url != "" {
+		return []string{"DLOCK_BACKEND=" + url}
+	}
 	if s.backendSource == "--backend-file" {
 		return []string{"DLOCK_BACKEND_FILE=" + s.backendFile}
 	}
@@ -147,30 +152,21 @@ func (a *app) open() (backend.Backend, error) {
 		case strings.Contains(s.backendFile, "://"):
 			return nil, usageError("%s expects a file that contains the URL; pass the URL itself with --backend or DLOCK_BACKEND", s.backendSource)
 		}
-		if _, err := os.ReadFile(s.backendFile); err != nil {
+		if _, err := a.settings.readURL(s.backendFile); isUnreadable(err) {
 			return nil, usageError("%s: %v", s.backendSource, err)
+		} else if err != nil {
+			return nil, err
 		}
 		return a.openFileURL(s.backendFile)
 	}
-	_, err := os.ReadFile(a.machineFile)
+	_, err := a.settings.readURL(a.machineFile)
 	if _, missing := os.Lstat(a.machineFile); os.IsNotExist(err) && os.IsNotExist(missing) {
 		return a.openDefault() // a dangling symbolic link is an error instead
 	}
-	if err != nil {
+	if isUnreadable(err) {
 		return nil, usageError("cannot read the lock service of this machine: %v; make the file readable, or use --backend", err)
 	}
 	return a.openFileURL(a.machineFile)
-}
-
-// withoutComments removes the lines that begin with #.
-func withoutComments(text string) string {
-	var rest []string
-	for line := range strings.Lines(text) {
-		if !strings.HasPrefix(strings.TrimSpace(line), "#") {
-			rest = append(rest, line)
-		}
-	}
-	return strings.TrimSpace(strings.Join(rest, ""))
 }
 
 // openDefault opens the file backend in its default directory.
