@@ -14,7 +14,7 @@ const odd = `a  b 'c' "d" \n $HOME %s %00 {e} {{f}} <g>&` + "\t\n\r\x01\x1b[31m\
 // oddOwner is this process with all that an owner can tell.
 func oddOwner(kind backend.OwnerKind) backend.Owner {
 	o := Request("j", Exclusive).Owner
-	o.Kind = kind
+	o.Kind, o.Watched, o.Replaces = kind, true, true
 	o.User, o.Host, o.PIDNS = "u "+odd, "h "+odd, "pid:[4026531836]"
 	o.Command, o.Reason = strings.Repeat("x", 300)+odd, odd+strings.Repeat("é", 150)
 	return o
@@ -166,4 +166,19 @@ func forgetUnused(t *testing.T, e *env) {
 		t.Errorf("what is left: %+v", s)
 	}
 	e.free(t, Request("j", Exclusive))
+}
+
+func lockIsLocated(t *testing.T, e *env) {
+	values := func(namespace, name string) (list []string) {
+		for _, l := range backend.Locate(e.clientIn(t, namespace), name) {
+			if l.What == "" || l.Source == "" {
+				t.Errorf("%+v does not say what it is and where it comes from", l)
+			}
+			list = append(list, l.Value)
+		}
+		return list
+	}
+	if here := values("a", "j"); slices.Equal(here, values("a", "k")) || slices.Equal(here, values("b", "j")) {
+		t.Errorf("another name or namespace has the same place: %q", here)
+	}
 }

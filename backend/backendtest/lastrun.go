@@ -21,7 +21,7 @@ func mustRemember(t *testing.T, where string, last *backend.LastRun, host string
 		t.Fatalf("%s: no last run, want that of %s", where, host)
 	}
 	sameResult := last.Result == result || last.Result != nil && result != nil && *last.Result == *result
-	if last.Host != host || !sameResult || last.Ago < 0 || last.Ago > Patience {
+	if last.Host != host || !sameResult || !last.Tracked || last.Ago < 0 || last.Ago > Patience {
 		t.Errorf("%s: last run %+v with result %+v, want that of %s with %+v", where, last, last.Result, host, result)
 	}
 }

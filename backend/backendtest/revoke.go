@@ -2,6 +2,7 @@ package backendtest
 
 import (
 	"errors"
+	"strings"
 	"testing"
 
 	"github.com/dlock/dlock/backend"
@@ -78,4 +79,24 @@ func revokeFindsOne(t *testing.T, e *env) {
 	MustRelease(t, h1)
 	MustRelease(t, h2)
 	mustBe(t, "revoke of what was released", revoke("j", one.Token), backend.ErrLost)
+}
+
+func revokerIsNamed(t *testing.T, e *env) {
+	const who = "ann b|c@web1"
+	h := e.acquire(t, Request("j", Exclusive))
+	lost := backend.Lost(h)
+	if _, err := e.client(t).Revoke(backend.WithRevoker(t.Context(), who), "j", h.Grant().Token, false); err != nil {
+		t.Fatalf("revoke: %v", err)
+	}
+	check := func(what string, err error) {
+		if !errors.Is(err, backend.ErrRevoked) || !strings.Contains(err.Error(), who) {
+			t.Errorf("%s: %v, want a revocation by %s", what, err, who)
+		}
+	}
+	if lost != nil {
+		check("notice", Receive(t, lost, "notice of the revocation"))
+	}
+	_, err := h.Renew(t.Context())
+	check("renewal", err)
+	MustRelease(t, h)
 }

@@ -42,7 +42,7 @@ type Service struct {
 func Run(t *testing.T, namespace string, fresh func(t *testing.T) Service) {
 	first := &env{Service: fresh(t), namespace: namespace}
 	limits := first.client(t).Limits()
-	for _, test := range conformance(limits) {
+	for _, test := range append(conformance(limits), first.faults()...) {
 		t.Run(test.name, func(t *testing.T) {
 			e := &env{Service: fresh(t), namespace: namespace, limits: limits}
 			t.Parallel() // after fresh, which need not be safe for concurrent use
@@ -100,6 +100,14 @@ func conformance(limits backend.Limits) []test {
 		{"names never meet", namesNeverMeet, nil},
 		{"namespaces never meet", namespacesNeverMeet, nil},
 		{"an unused lock can be forgotten", forgetUnused, nil},
+		{"forgetting removes the period, and fencing tokens still grow", forgetKeepsFence, nil},
+		{"a lease without a length is refused", zeroTTL, nil},
+		{"a marker is not a token", markersAreNoTokens, nil},
+		{"a period is stored apart from the last run", periodIsStored, nil},
+		{"one of several swaps of a period wins", periodSwapsExclude, nil},
+		{"an unknown exit code is stored", unknownExitCode, nil},
+		{"the holder learns who revoked it", revokerIsNamed, nil},
+		{"the place of a lock is known", lockIsLocated, nil},
 	}
 	if limits.NoDetached != "" {
 		tests = append(tests, test{"detached locks are refused", detachedIsRefused, nil})
@@ -109,6 +117,8 @@ func conformance(limits backend.Limits) []test {
 			test{"detached locks are renewed from anywhere", detachedIsRenewed, nil},
 			test{"detached locks are released from anywhere", detachedIsReleased, nil},
 			test{"detached locks are revoked at once", detachedIsRevoked, nil},
+			test{"a run can be detached", runIsDetached, nil},
+			test{"a detached run expires for waiters", detachedRunEnds, nil},
 		)
 	}
 	return slices.DeleteFunc(tests, func(t test) bool {

@@ -1,0 +1,129 @@
+package backendtest
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/boottime"
+)
+
+// faults lists the tests for which the service can change its data behind the back of its clients.
+func (s Service) faults() (tests []test) {
+	if s.Wipe != nil {
+		tests = append(tests,
+			test{"a waiter honours a lease that vanished", vanishedLease, nil},
+			test{"fencing tokens grow after a wipe", fenceAfterWipe, nil})
+	}
+	if s.Newer != nil {
+		tests = append(tests, test{"a newer format is refused and left alone", newerFormat, nil})
+	}
+	return tests
+}
+
+func zeroTTL(t *testing.T, e *env) {
+	for _, owned := range e.owned() {
+		req := owned.apply(NoWait(Request(owned.name, Exclusive)))
+		req.TTL = 0
+		h, err := e.client(t).Acquire(t.Context(), req)
+		if err == nil && e.limits.NoDeadline && !req.Detached { // the kernel keeps this lock
+			e.busy(t, Request(req.Name, Exclusive))
+			MustRelease(t, h)
+			continue
+		}
+		mustBe(t, "a TTL of 0", err, backend.ErrInvalid)
+	}
+}
+
+func markersAreNoTokens(t *testing.T, e *env) {
+	b := e.client(t)
+	for _, mode := range []backend.Mode{Exclusive, Shared, Slots(2)} {
+		if !e.supports(mode) {
+			continue
+		}
+		h := e.acquire(t, Request("j", mode))
+		for _, marker := range []string{"dlock:shared", "dlock:slots", "dlock:slots:2", "dlock:", "shared"} {
+			if _, err := b.Attach(t.Context(), "j", marker, 0); err == nil {
+				t.Errorf("%v: %q is accepted as a token", mode, marker)
+			}
+			if _, err := b.Revoke(t.Context(), "j", marker, true); err == nil {
+				t.Errorf("%v: %q can be revoked", mode, marker)
+			}
+		}
+		e.busy(t, Request("j", Exclusive))
+		MustRelease(t, h)
+	}
+}
+
+// vanishedLease renews the lease after the waiter has seen it. A busy machine can only delay the waiter.
+func vanishedLease(t *testing.T, e *env) {
+	req := Request("j", Exclusive)
+	req.TTL = max(e.limits.MinTTL, 6*time.Second)
+	if e.limits.NoDeadline {
+		req = Detached(req, req.TTL)
+	}
+	holder := e.Dial(e.namespace)
+	h := MustAcquire(t, holder, req)
+	next := Request("j", Exclusive)
+	next.TTL = req.TTL
+	w := e.wait(t, next, 1)
+	lease, err := h.Renew(t.Context())
+	if err != nil {
+		t.Fatalf("renew: %v", err)
+	}
+	e.Wipe()
+	// At its deadline, the holder gives up. That frees what belongs to its connection.
+	time.AfterFunc(lease.Deadline().Sub(boottime.Now()), func() { _ = holder.Close() })
+	got := w.Hold(t)
+	if early := lease.Deadline().Sub(boottime.Now()); early > 0 {
+		t.Errorf("the waiter got the lock %v before the holder's deadline", early)
+	}
+	if got.Grant().Fence <= h.Grant().Fence {
+		t.Errorf("fencing token %d after %d", got.Grant().Fence, h.Grant().Fence)
+	}
+	MustRelease(t, got)
+}
+
+func fenceAfterWipe(t *testing.T, e *env) {
+	req := func() backend.Request {
+		r := Request("j", Exclusive)
+		r.TTL = max(e.limits.MinTTL, 6*time.Second) // a service that notices the wipe may wait for one TTL
+		return r
+	}
+	e.free(t, req())
+	before := e.acquire(t, req())
+	MustRelease(t, before)
+	e.Wipe()
+	after := e.acquire(t, req())
+	if after.Grant().Fence <= before.Grant().Fence {
+		t.Errorf("fencing token %d after %d", after.Grant().Fence, before.Grant().Fence)
+	}
+	MustRelease(t, after)
+}
+
+func newerFormat(t *testing.T, e *env) {
+	ways := e.owned()
+	e.acquire(t, ways[len(ways)-1].apply(Request("j", Exclusive)))
+	defer MustRelease(t, e.acquire(t, Request("k", Exclusive)))
+	e.Newer("j")
+	b := e.client(t)
+	for range 2 { // the first round must have changed nothing
+		_, err := b.Acquire(t.Context(), NoWait(Request("j", Exclusive)))
+		if _, busy := errors.AsType[*backend.BusyError](err); !busy {
+			mustBe(t, "acquire", err, backend.ErrNewerFormat)
+		}
+		if f, ok := b.(backend.Forgetter); ok && f.Forget(t.Context(), "j") == nil {
+			t.Error("the lock was forgotten")
+		}
+		list, err := b.Inspect(t.Context())
+		if err != nil || len(list) != 2 {
+			t.Fatalf("inspect of all: %+v, %v; want both locks", list, err)
+		}
+		for _, s := range list {
+			if errors.Is(s.Err, backend.ErrNewerFormat) != (s.Name == "j") {
+				t.Errorf("inspect of %q: %v", s.Name, s.Err)
+			}
+		}
+	}
+}

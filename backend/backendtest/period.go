@@ -1,0 +1,123 @@
+package backendtest
+
+import (
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/dlock/dlock/backend"
+)
+
+func (e *env) periods(t *testing.T) backend.PeriodStore {
+	t.Helper()
+	return e.client(t).(backend.PeriodStore)
+}
+
+func mustLoadPeriod(t *testing.T, s backend.PeriodStore, name, want string) backend.PeriodRecord {
+	t.Helper()
+	p, err := s.LoadPeriod(t.Context(), name)
+	if err != nil || string(p.Text) != want || time.Since(p.Now).Abs() > Patience {
+		t.Fatalf("period of %q: %q at %v, %v; want %q now", name, p.Text, p.Now, err, want)
+	}
+	return p
+}
+
+func mustSwapPeriod(t *testing.T, s backend.PeriodStore, old backend.PeriodRecord, text string, want bool) {
+	t.Helper()
+	if swapped, err := s.SwapPeriod(t.Context(), "j", old, []byte(text), 62*24*time.Hour); err != nil || swapped != want {
+		t.Fatalf("swap of %.40q for %.40q: %v, %v; want %v", old.Text, text, swapped, err, want)
+	}
+}
+
+func periodIsStored(t *testing.T, e *env) {
+	b := e.client(t)
+	s, h := b.(backend.PeriodStore), MustAcquire(t, b, run("one"))
+	first, longest := `{"z":"é'\"%s","a":1}`, `{"a":"`+strings.Repeat("x", backend.MaxPeriodSize-8)+`"}`
+	empty := mustLoadPeriod(t, s, "j", "")
+	mustSwapPeriod(t, s, empty, first, true)
+	mustSwapPeriod(t, s, empty, `{}`, false)
+	stale := mustLoadPeriod(t, s, "j", first)
+	mustSwapPeriod(t, s, stale, longest, true)
+	mustSwapPeriod(t, s, stale, `{}`, false)
+	if _, err := h.Renew(t.Context()); err != nil {
+		t.Errorf("renewal after the swaps: %v", err)
+	}
+	e.busy(t, run("two"))
+	mustEnd(t, h, &backend.Result{})
+	mustEnd(t, e.acquire(t, run("two")), &backend.Result{ExitCode: 1})
+
+	mustLoadPeriod(t, e.periods(t), "j", longest)
+	mustLoadPeriod(t, e.periods(t), "J", "")
+	mustLoadPeriod(t, e.clientIn(t, "other").(backend.PeriodStore), "j", "")
+	list, err := e.client(t).Inspect(t.Context())
+	if err != nil || len(list) != 1 {
+		t.Fatalf("inspect of all: %q, %v; want one lock", namesOf(list), err)
+	}
+	for _, shown := range append(list, InspectOne(t, b, "j")) {
+		if p := shown.Period; p == nil || string(p.Text) != longest || time.Since(p.Now).Abs() > Patience {
+			t.Errorf("inspect does not show the period of %q with the present time", shown.Name)
+		}
+	}
+}
+
+func periodSwapsExclude(t *testing.T, e *env) {
+	b := e.client(t)
+	defer MustRelease(t, MustAcquire(t, b, run("one")))
+	s := b.(backend.PeriodStore)
+	old := mustLoadPeriod(t, s, "j", "")
+	winners := make(chan string, 4)
+	var wg sync.WaitGroup
+	for i := range cap(winners) {
+		wg.Go(func() {
+			text := fmt.Sprintf(`{"n":%d}`, i)
+			if swapped, _ := s.SwapPeriod(t.Context(), "j", old, []byte(text), time.Hour); swapped {
+				winners <- text
+			}
+		})
+	}
+	wg.Wait()
+	switch len(winners) {
+	case 0: // several servers may each have chosen another one
+	case 1:
+		mustLoadPeriod(t, s, "j", <-winners)
+	default:
+		t.Errorf("%d swaps of the same record succeeded", len(winners))
+	}
+	now, err := s.LoadPeriod(t.Context(), "j")
+	if err != nil {
+		t.Fatal(err)
+	}
+	mustSwapPeriod(t, s, now, `{}`, true)
+}
+
+func unknownExitCode(t *testing.T, e *env) {
+	ended := &backend.Result{Took: time.Second, ExitCode: backend.ExitUnknown}
+	mustEnd(t, e.acquire(t, run("one")), ended)
+	mustRemember(t, "after a run", e.lastRunShown(t), "one", ended)
+}
+
+func forgetKeepsFence(t *testing.T, e *env) {
+	b := e.client(t)
+	for range 3 {
+		e.free(t, run("one"))
+	}
+	s, h := b.(backend.PeriodStore), MustAcquire(t, b, run("one"))
+	mustSwapPeriod(t, s, mustLoadPeriod(t, s, "j", ""), `{}`, true)
+	mustBe(t, "forget a held lock", e.client(t).(backend.Forgetter).Forget(t.Context(), "j"), backend.ErrInvalid)
+	mustLoadPeriod(t, s, "j", `{}`)
+	mustEnd(t, h, &backend.Result{})
+	if err := b.(backend.Forgetter).Forget(t.Context(), "j"); err != nil {
+		t.Fatalf("forget: %v", err)
+	}
+	if list, err := b.Inspect(t.Context()); err != nil || len(list) != 0 {
+		t.Errorf("inspect after forget: %+v, %v", list, err)
+	}
+	next := e.acquire(t, NoWait(run("two")))
+	mustLoadPeriod(t, s, "j", "")
+	if g := next.Grant(); g.Fence <= h.Grant().Fence || g.Last != nil {
+		t.Errorf("after forget: %+v; want no last run, and a fencing token above %d", g, h.Grant().Fence)
+	}
+	MustRelease(t, next)
+}
