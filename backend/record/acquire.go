@@ -34,6 +34,7 @@ type acquisition struct {
 	sleep   time.Duration  // how long Wait may block
 	woken   bool           // Wait ended earlier, probably since the waiter was called
 	full    bool           // the record had no room for the waiter
+	seen    *lastSeen      // nil until the lock was found busy
 	outside *outsideWaiter // set while the waiter is in the overflow
 }
 
@@ -59,6 +60,7 @@ func (c *acquisition) try(ctx context.Context) (backend.Hold, error) {
 	}
 	var got Holder
 	var last *backend.LastRun
+	var seen *lastSeen
 	pause := longPause
 	if c.queued {
 		pause = shortPause
@@ -66,6 +68,11 @@ func (c *acquisition) try(ctx context.Context) (backend.Hold, error) {
 	notice := c.notice
 	c.notice = nil
 	stored, err := c.engine.change(ctx, c.req.Name, pause, notice, func(r *Record, s *snapshot) (err error) {
+		if err := c.seen.honour(r, s); err != nil {
+			seen, c.full, c.sleep = c.seen, false, c.engine.store.Pause()
+			return err
+		}
+		seen = &lastSeen{record: r, token: c.req.Token, at: s.Now}
 		got, err = c.take(r, s)
 		if err != nil {
 			c.sleep = r.sleep(s.Now, c.req.Token, c.engine.store.Pause())
@@ -76,7 +83,11 @@ func (c *acquisition) try(ctx context.Context) (backend.Hold, error) {
 		last = r.Last.Status(s.Now)
 		return err
 	})
-	switch busy, isBusy := errors.AsType[*backend.BusyError](err); {
+	busy, isBusy := errors.AsType[*backend.BusyError](err)
+	if isBusy || err == nil { // only now is it certain that the record was not outdated
+		c.seen = seen
+	}
+	switch {
 	case err == nil:
 		h := &engineHold{engine: c.engine, name: c.req.Name}
 		h.grant = backend.Grant{Token: got.Token, Fence: got.Fence, Lease: stored.lease(got), Last: last}
@@ -177,7 +188,7 @@ func (c *acquisition) Withdraw(ctx context.Context) {
 			if c.outside != nil {
 				s.remove = append(s.remove, c.outside.key())
 			}
-			if !r.removeToken(c.req.Token) {
+			if !r.removeToken(c.req.Token) && (c.failed || !s.NoTable) {
 				r.Fence++ // changes the record, so that a delayed request of ours cannot succeed any more
 			}
 			return nil

@@ -24,7 +24,7 @@ const (
 // It is for services whose waiters take the lock by their own request. See Push for the others.
 func (r *Record) Call(now Time) (notify []string) {
 	r.Expire(now)
-	r.Queue = slices.DeleteFunc(r.Queue, func(w Waiter) bool { return w.Called != 0 && w.Called.Add(answerLimit).over(now) })
+	r.Queue = slices.DeleteFunc(r.Queue, func(w Waiter) bool { return w.gone(now) })
 	for i := range r.Queue {
 		w := &r.Queue[i]
 		if w.late(now) {
@@ -43,6 +43,9 @@ func (r *Record) Call(now Time) (notify []string) {
 
 // late reports whether the waiter was called and has not taken the lock in time.
 func (w Waiter) late(now Time) bool { return w.Called != 0 && w.Called.Add(patience).over(now) }
+
+// gone reports whether the waiter was called so long ago that it has lost its place.
+func (w Waiter) gone(now Time) bool { return w.Called != 0 && w.Called.Add(answerLimit).over(now) }
 
 // sleep returns how long a waiter may sleep, if nobody calls it, until it must look at the lock
 // again. The first waiter looks every pause, and when a lease ends. A waiter behind one that was
@@ -94,9 +97,7 @@ func (r *Record) rewind(now Time) {
 		limit(&w.Expires, queueTTL)
 	}
 	if r.Last != nil && r.Last.Start > latest {
-		last := *r.Last
-		last.Start = now
-		r.Last = &last
+		r.Last = r.Last.NotAfter(now)
 	}
 }
 

@@ -3,16 +3,12 @@ package record
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
-	"unicode/utf16"
-	"unicode/utf8"
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/contend"
@@ -70,7 +66,7 @@ func (e *Engine) Revoke(ctx context.Context, name, prefix string, immediately bo
 		return found, err
 	}
 	_, err = e.change(ctx, name, shortPause, nil, func(r *Record, s *snapshot) error {
-		h, err := r.Revoke(s.Now, prefix, immediately)
+		h, err := r.RevokeBy(s.Now, prefix, immediately, backend.Revoker(ctx))
 		found = h.Status(s.Now)
 		return err
 	})
@@ -78,63 +74,6 @@ func (e *Engine) Revoke(ctx context.Context, name, prefix string, immediately bo
 		return backend.Holder{}, err
 	}
 	return found, nil
-}
-
-// Inspect returns the state of the named locks, or of all listed locks.
-func (e *Engine) Inspect(ctx context.Context, names ...string) ([]backend.Status, error) {
-	if len(names) == 0 {
-		return e.inspectAll(ctx)
-	}
-	var list []backend.Status
-	for _, name := range names {
-		if err := backend.CheckName(name); err != nil {
-			return nil, err
-		}
-	}
-	for _, name := range names {
-		s, err := e.inspect(ctx, name)
-		if err != nil {
-			return nil, err
-		}
-		list = append(list, s)
-	}
-	return list, nil
-}
-
-func (e *Engine) inspectAll(ctx context.Context) ([]backend.Status, error) {
-	docs, err := e.store.List(ctx)
-	if err != nil {
-		return nil, err
-	}
-	var list []backend.Status
-	for name, doc := range docs {
-		s := doc.status(name, nil)
-		if doc.Overflow {
-			if s, err = e.inspect(ctx, name); err != nil {
-				return nil, err
-			}
-		}
-		if s.Listed() {
-			list = append(list, s)
-		}
-	}
-	slices.SortFunc(list, func(a, b backend.Status) int { return strings.Compare(a.Name, b.Name) })
-	return list, nil
-}
-
-// Forget deletes the record of a free lock.
-func (e *Engine) Forget(ctx context.Context, name string) error {
-	if err := backend.CheckName(name); err != nil {
-		return err
-	}
-	_, err := e.change(ctx, name, shortPause, nil, func(r *Record, _ *snapshot) error {
-		if len(r.Holders)+len(r.Queue) > 0 {
-			return fmt.Errorf("%w: somebody holds the lock or waits for it", backend.ErrInvalid)
-		}
-		*r = Record{}
-		return nil
-	})
-	return err
 }
 
 // load loads the record of a lock.
@@ -162,6 +101,7 @@ func (e *Engine) change(ctx context.Context, name string, pause time.Duration, k
 		if err != nil {
 			return nil, err
 		}
+		known.holders = slices.Clone(r.Holders)
 		wake := r.Call(known.Now)
 		if err := e.refill(ctx, name, r, known); err != nil {
 			return nil, err
@@ -169,7 +109,7 @@ func (e *Engine) change(ctx context.Context, name string, pause time.Duration, k
 		answer := edit(r, known)
 		wake = append(wake, r.Call(known.Now)...)
 		text := r.encode()
-		if bytes.Equal(text, known.Text) && len(known.remove) == 0 && !known.notified {
+		if len(known.remove) == 0 && !known.notified && known.has(text) {
 			return known, answer
 		}
 		sent := boottime.Now()
@@ -227,6 +167,7 @@ type snapshot struct {
 	received  boottime.Instant
 	conflicts int      // with other processes, during the same request
 	remove    []string // keys of the entries that the next swap removes from the overflow
+	holders   []Holder // as stored, also those that have expired
 	notified  bool     // it comes from a notification, so sent is unknown
 }
 
@@ -245,18 +186,35 @@ func (s *snapshot) lease(h Holder) backend.Lease {
 
 // record decodes the document.
 func (d Document) record(name string) (*Record, error) {
-	r := &Record{margin: d.Margin}
-	if d.Text == nil {
-		return r, nil
+	if d.Err != nil {
+		return nil, d.Err
 	}
-	if err := json.Unmarshal(d.Text, r); err != nil {
+	if d.Text == nil {
+		return &Record{margin: d.Margin, created: d.Now}, nil
+	}
+	r, err := Decode(d.Text)
+	if errors.Is(err, backend.ErrNewerFormat) {
+		return nil, err
+	}
+	if err != nil {
 		return nil, &backend.ServiceError{
 			Msg:  fmt.Sprintf("the record of the lock %q is not one of dlock, or of a newer version; dlock does not overwrite it", name),
 			Kind: backend.ErrUnavailable, Err: err, Final: true, Unchanged: true,
 		}
 	}
+	r.margin = d.Margin
 	r.rewind(d.Now)
-	return r, nil
+	return &r, nil
+}
+
+// has reports whether the document has the record in text. A record that an earlier release wrote is not rewritten just
+// to add the version.
+func (d Document) has(text []byte) bool {
+	if same := bytes.Equal(text, d.Text); same || bytes.Contains(d.Text, []byte(`"version":`)) {
+		return same
+	}
+	r, err := Decode(d.Text)
+	return err == nil && bytes.Equal(text, Encode(r))
 }
 
 // encode returns the text of the record, or nil for a lock that was never held.
@@ -264,38 +222,7 @@ func (r *Record) encode() []byte {
 	if r.Fence == 0 && len(r.Holders)+len(r.Queue) == 0 && r.Last == nil {
 		return nil
 	}
-	return encode(r)
-}
-
-// encode returns v as JSON in ASCII, since the encoding of a database may lack other characters.
-func encode(v any) []byte {
-	text, err := json.Marshal(v)
-	if err != nil { // no field can cause that
-		panic(errors.Join(errors.New("encoding a record"), err))
-	}
-	var ascii []byte
-	for _, r := range string(text) {
-		if r < utf8.RuneSelf {
-			ascii = append(ascii, byte(r))
-			continue
-		}
-		for _, unit := range utf16.AppendRune(nil, r) {
-			ascii = fmt.Appendf(ascii, `\u%04x`, unit)
-		}
-	}
-	return ascii
-}
-
-// status returns the state of the lock. The overflow contains more waiters.
-func (d Document) status(name string, overflow []Entry) backend.Status {
-	r, err := d.record(name)
-	if err != nil {
-		return backend.Status{Name: name, Err: err}
-	}
-	for _, e := range overflow {
-		r.insert(e, d.Now)
-	}
-	return r.Status(name, d.Now)
+	return Encode(*r)
 }
 
 // engineHold is a lock that an Engine granted.
@@ -329,9 +256,14 @@ func (h *engineHold) Renew(ctx context.Context) (lease backend.Lease, err error)
 
 // Release releases the lock, and stores the result of the command that ran under it.
 func (h *engineHold) Release(ctx context.Context, ran *backend.Result) error {
+	return h.Detach(ctx, 0, ran)
+}
+
+// Detach keeps the lock for left without this process, and stores the result of the command.
+func (h *engineHold) Detach(ctx context.Context, left time.Duration, ran *backend.Result) error {
 	return contend.Release(ctx, func(ctx context.Context) error {
 		_, err := h.engine.change(ctx, h.name, shortPause, h.seen.Swap(nil), func(r *Record, s *snapshot) error {
-			return r.Release(s.Now, h.grant.Token, ran)
+			return r.Detach(s.Now, h.grant.Token, left, ran)
 		})
 		return err
 	})

@@ -1,6 +1,7 @@
 package record
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -16,7 +17,7 @@ func (r *Record) Renew(now Time, token string, ttl time.Duration) (Holder, error
 	case err != nil:
 		return Holder{}, err
 	case h.Revoked:
-		return Holder{}, backend.ErrRevoked
+		return Holder{}, backend.RevokedBy(h.RevokedBy)
 	case h.Expires == 0:
 		return *h, nil
 	}
@@ -25,6 +26,7 @@ func (r *Record) Renew(now Time, token string, ttl time.Duration) (Holder, error
 	}
 	h.Expires = max(h.Expires, now.Add(h.TTL))
 	h.Offered = false
+	h.Tracked = true // an earlier release drops the field when it joins the queue
 	return *h, nil
 }
 
@@ -42,10 +44,34 @@ func (r *Record) Release(now Time, token string, ran *backend.Result) error {
 	return nil
 }
 
+// Detach is Release, but keeps the lock as a detached one whose lease ends after left, see backend.Detacher. It releases
+// the lock if left is not positive, or if the holder was revoked. Repeating it changes nothing.
+func (r *Record) Detach(now Time, token string, left time.Duration, ran *backend.Result) error {
+	h, err := r.held(now, token)
+	switch {
+	case err != nil:
+		return err
+	case left <= 0 || h.Revoked:
+		return r.Release(now, token, ran)
+	case h.Owner.MinHold:
+		return nil
+	case ran != nil:
+		r.remember(*h, ran)
+	}
+	h.Owner.Kind, h.Owner.MinHold, h.Tail = backend.Detached, true, true
+	h.TTL, h.Expires, h.Offered = left, now.Add(left), false
+	return nil
+}
+
 // Revoke takes the lock away from the holder whose token starts with prefix, and returns that
 // holder. A dlock run keeps the lock until it has stopped its command, unless immediately is set.
 // The error is ErrLost if no token starts with prefix, and ErrInvalid if several do.
 func (r *Record) Revoke(now Time, prefix string, immediately bool) (Holder, error) {
+	return r.RevokeBy(now, prefix, immediately, "")
+}
+
+// RevokeBy is Revoke, and stores who did it. The error of the holder's next renewal names the first revoker.
+func (r *Record) RevokeBy(now Time, prefix string, immediately bool, who string) (Holder, error) {
 	r.Expire(now)
 	found, err := backend.Match(r.Holders, func(h Holder) string { return h.Token }, prefix)
 	if err != nil {
@@ -57,7 +83,7 @@ func (r *Record) Revoke(now Time, prefix string, immediately bool) (Holder, erro
 		r.RemoveCrashed(func(h Holder) bool { return h.Token == gone.Token })
 		return gone, nil
 	}
-	h.Revoked = true
+	h.Revoked, h.RevokedBy = true, cmp.Or(h.RevokedBy, who)
 	return *h, nil
 }
 

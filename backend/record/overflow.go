@@ -4,10 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"math"
 	"time"
-
-	"github.com/dlock/dlock/backend"
 )
 
 // overflowSleep is the longest sleep of a waiter outside the record. It is shorter than queueTTL, so that the
@@ -103,17 +100,3 @@ func (w Waiter) entry(now Time) Entry {
 }
 
 func (w Waiter) key() string { return fmt.Sprintf("%016x-%s", int64(w.Since), w.Token) }
-
-// inspect returns the state of a lock, with all waiters.
-func (e *Engine) inspect(ctx context.Context, name string) (backend.Status, error) {
-	doc, err := e.store.Load(ctx, name)
-	if err != nil || !doc.Overflow {
-		return doc.status(name, nil), err
-	}
-	entries, err := e.overflow.Entries(ctx, name, "", math.MaxInt32)
-	if err != nil {
-		return backend.Status{}, err
-	}
-	doc, err = e.store.Load(ctx, name) // later, so that no waiter is missing that was moved meanwhile
-	return doc.status(name, entries), err
-}

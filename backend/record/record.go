@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/stored"
 )
 
 // Record is one lock. The zero Record is a free lock that has never been held. Copies share
@@ -22,7 +23,10 @@ type Record struct {
 	Queue   []Waiter `json:"queue,omitempty"` // first come, first served
 	Last    *Run     `json:"last,omitempty"`  // the last run that has ended, or nil if none is known
 
-	margin time.Duration // see Document.Margin
+	margin    time.Duration // see Document.Margin
+	created   Time          // when an Engine found no record, or 0 if unknown
+	forgotten bool          // only the fencing token is left, see Engine.Forget
+	unknown   stored.Unknown
 }
 
 // Holder is one holder of the lock.
@@ -36,6 +40,12 @@ type Holder struct {
 	Expires Time          `json:"expires,omitempty"` // 0 without a time limit
 	Revoked bool          `json:"revoked,omitempty"` // cannot renew, and must stop its command
 	Offered bool          `json:"offered,omitempty"` // has not renewed yet, see Push
+
+	RevokedBy string `json:"revoked_by,omitempty"` // see backend.Revoker
+	Tracked   bool   `json:"tracked,omitempty"`    // see backend.LastRun
+	Tail      bool   `json:"tail,omitempty"`       // Owner.MinHold, as the first release stores it
+
+	unknown unknownFields
 }
 
 // Waiter is one entry of the queue.
@@ -49,6 +59,8 @@ type Waiter struct {
 
 	// Called is when the lock was free for this waiter, see Record.Call.
 	Called Time `json:"called,omitempty"`
+
+	unknown unknownFields
 }
 
 // Expire removes expired holders and waiters.
@@ -72,6 +84,7 @@ func (r *Record) RaiseFence(fence uint64) { r.Fence = max(r.Fence, fence) }
 // nextFence returns the next fencing token. The first one is the seed. If the seed is the time in
 // microseconds, it is larger than all tokens of a record that was lost.
 func (r *Record) nextFence(seed uint64) uint64 {
+	r.forgotten = false
 	if r.Fence == 0 {
 		r.Fence = max(seed, 1)
 	} else {
@@ -133,8 +146,22 @@ type Run struct {
 	Start  Time            `json:"start"`            // when its holder took the lock
 	Result *backend.Result `json:"result,omitempty"` // nil if the outcome is unknown
 
-	// AfterSuccess is the same as in backend.LastRun.
+	// AfterSuccess and Tracked are the same as in backend.LastRun.
 	AfterSuccess time.Duration `json:"after_success,omitempty"`
+	Tracked      bool          `json:"tracked,omitempty"`
+
+	unknown unknownFields
+}
+
+// NotAfter returns the run with a start that is not after now. A later start means that the clock was set back, and would
+// hide all runs until the clock has caught up. NotAfter accepts nil.
+func (r *Run) NotAfter(now Time) *Run {
+	if r == nil || r.Start <= now {
+		return r
+	}
+	repaired := *r
+	repaired.Start = now
+	return &repaired
 }
 
 // Status returns the run as others see it. It accepts nil.
@@ -142,7 +169,7 @@ func (r *Run) Status(now Time) *backend.LastRun {
 	if r == nil {
 		return nil
 	}
-	return &backend.LastRun{Host: r.Host, Ago: now.Sub(r.Start), Result: r.Result, AfterSuccess: r.AfterSuccess}
+	return &backend.LastRun{Host: r.Host, Ago: now.Sub(r.Start), Result: r.Result, AfterSuccess: r.AfterSuccess, Tracked: r.Tracked}
 }
 
 // After returns the run with what it must remember of an earlier one: the last success. Earlier may be nil.
@@ -176,10 +203,11 @@ func (r *Record) RemoveCrashed(gone func(Holder) bool) {
 	})
 }
 
-// remember adds the run of h to the last run. Only dlock run has runs.
+// remember adds the run of h to the last run. Only dlock run has runs. Only the holder itself knows a result, so
+// such a run is one of this release.
 func (r *Record) remember(h Holder, result *backend.Result) {
 	if h.Owner.Kind == backend.Run {
-		r.Last = r.Last.Add(Run{Host: h.Owner.Host, Start: h.Since, Result: result})
+		r.Last = r.Last.Add(Run{Host: h.Owner.Host, Start: h.Since, Result: result, Tracked: h.Tracked || result != nil})
 	}
 }
 
@@ -215,6 +243,7 @@ func (h Holder) Status(now Time) backend.Holder {
 		Held:    now.Sub(h.Since),
 		Leased:  h.Expires != 0,
 		Revoked: h.Revoked,
+		Tail:    h.Owner.MinHold,
 	}
 	if s.Leased {
 		s.Left = h.Expires.Sub(now)

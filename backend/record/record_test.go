@@ -126,7 +126,8 @@ func TestTakeGrants(t *testing.T) {
 	var r Record
 	got := took(t, &r, t0, claim("a", exclusive))
 	want := Holder{
-		Token: "a", Mode: exclusive, Owner: backend.Owner{Kind: backend.Run, User: "a"},
+		Tracked: true,
+		Token:   "a", Mode: exclusive, Owner: backend.Owner{Kind: backend.Run, User: "a"},
 		Fence: 500, Since: t0, TTL: 10 * sec, Expires: at(10),
 	}
 	if got != want {
@@ -310,7 +311,7 @@ func TestLastRun(t *testing.T) {
 	}
 	last := func(now Time, host string, ago time.Duration, result *backend.Result) {
 		t.Helper()
-		want := backend.LastRun{Host: "host of " + host, Ago: ago, Result: result}
+		want := backend.LastRun{Host: "host of " + host, Ago: ago, Result: result, Tracked: true}
 		if got := r.Status("j", now).Last; got == nil || *got != want {
 			t.Errorf("last run %+v, want %+v", got, want)
 		}
@@ -503,7 +504,7 @@ func TestJSONNames(t *testing.T) {
 	busy(t, &r, t0, claim("b", exclusive), 0)
 	const want = `{"fence":500,` +
 		`"holders":[{"token":"a","mode":{"kind":"slots","n":2},"owner":{"kind":"run","user":"a"},` +
-		`"fence":500,"since":1000000,"ttl":10000000000,"expires":11000000}],` +
+		`"fence":500,"since":1000000,"ttl":10000000000,"expires":11000000,"tracked":true,"version":1}],` +
 		`"queue":[{"token":"b","mode":{"kind":"exclusive"},"owner":{"kind":"run","user":"b"},` +
 		`"since":1000000,"ttl":10000000000,"expires":21000000}]}`
 	if got, err := json.Marshal(r); err != nil || string(got) != want {

@@ -16,6 +16,17 @@ type Document struct {
 	Margin time.Duration
 
 	Overflow bool // more waiters are stored outside the document, see Overflow
+
+	// Err is set if this one document cannot be read, for example because it is too large. The engine leaves it alone.
+	Err error
+
+	// NoTable means that the place for all documents is missing, and that a Swap would create it. A restore may be
+	// under way, so a waiter stores nothing until the lease that it last saw is over.
+	NoTable bool
+
+	// Alive says for the tokens of waiters whether the service sees their connections. Nothing is known about other
+	// tokens. Only Inspect uses it.
+	Alive map[string]bool
 }
 
 // Change is what a Swap stores.
@@ -28,6 +39,8 @@ type Change struct {
 // Store is a service that can replace one small document per lock atomically. Engine makes a lock
 // service of it. Several goroutines may use it at once.
 //
+// The period of a lock is a second document, see PeriodName.
+//
 // Errors are a *backend.ServiceError. If the outcome of a Swap is unknown, the engine finds out by
 // loading the document again.
 type Store interface {
@@ -38,7 +51,7 @@ type Store interface {
 	// did. If another document is stored, Swap returns that, or an empty Document if it does not know it.
 	Swap(ctx context.Context, name string, old Document, c Change) (Document, bool, error)
 
-	// List returns the documents of all locks by name.
+	// List returns the documents of all locks and of their periods by name.
 	List(ctx context.Context) (map[string]Document, error)
 
 	// Wait blocks until the waiter with this token is notified, for at most d. It may return
@@ -52,6 +65,12 @@ type Store interface {
 	// Pause returns how often the first waiter looks at the lock. It is long if notifications
 	// reach the waiter. Waiters further back look less often.
 	Pause() time.Duration
+}
+
+// BatchLoader is an optional ability of a Store, which Inspect uses.
+type BatchLoader interface {
+	// LoadMany returns the documents with these names. It may leave out those that do not exist.
+	LoadMany(ctx context.Context, names []string) (map[string]Document, error)
 }
 
 // Overflow is an optional ability of a Store. Waiters that do not fit into the document get separate

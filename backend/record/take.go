@@ -1,6 +1,7 @@
 package record
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -18,6 +19,11 @@ type Claim struct {
 	Seed     uint64        // first fencing token: the time of the service in µs
 	QueueTTL time.Duration // if positive, join the queue of a busy lock for this long
 	Behind   bool          // waiters that are not in the record come first
+
+	// Place counts if QueueTTL is 0.
+	//
+	// Deprecated: use QueueTTL.
+	Place time.Duration
 }
 
 // Take grants the lock to c, or returns a *backend.BusyError if holders or earlier waiters are in
@@ -27,6 +33,7 @@ func (r *Record) Take(now Time, c Claim) (Holder, error) {
 	if err := c.check(); err != nil {
 		return Holder{}, err
 	}
+	c.QueueTTL = cmp.Or(c.QueueTTL, c.Place)
 	r.Expire(now)
 	if h := r.holder(c.Token); h != nil {
 		return h.again(c)
@@ -148,7 +155,7 @@ func (r *Record) wait(now Time, c Claim) {
 
 // grant makes c a holder with a new fencing token.
 func (r *Record) grant(now Time, c Claim) Holder {
-	h := Holder{Token: c.Token, Mode: c.Mode, Owner: c.Owner, Fence: r.nextFence(c.Seed), Since: now, TTL: c.TTL}
+	h := Holder{Token: c.Token, Mode: c.Mode, Owner: c.Owner, Fence: r.nextFence(c.Seed), Since: now, TTL: c.TTL, Tracked: true}
 	if c.Leased {
 		h.Expires = now.Add(c.TTL)
 	}

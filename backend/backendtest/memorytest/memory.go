@@ -20,6 +20,7 @@ type Server struct {
 	Silent     bool          // the server does not notify waiters
 	Ahead      time.Duration // how far its clock is ahead
 	Margin     time.Duration // see record.Document
+	Table      bool          // without any document, the server reports record.Document.NoTable
 	Room       int           // waiters that a document has room for, or 0 without an overflow
 
 	// Fail, if set, is called before and after each Swap, and before each Remove. Its error is the answer to the
@@ -79,6 +80,26 @@ func (s *Server) Put(namespace, name, text string) {
 	s.put(key{namespace, name}, []byte(text))
 }
 
+// Text returns the stored text of a lock.
+func (s *Server) Text(namespace, name string) string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return string(s.docs[key{namespace, name}].Text)
+}
+
+// Wipe removes all data, as a restart without persistence does.
+func (s *Server) Wipe() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	clear(s.docs)
+	clear(s.overflow)
+}
+
+// Newer replaces the record of a lock by one of a later release.
+func (s *Server) Newer(namespace, name string) {
+	s.Put(namespace, name, `{"version":99,"holders":"elsewhere"}`)
+}
+
 func (s *Server) put(k key, text []byte) {
 	if s.docs == nil {
 		s.docs, s.overflow, s.waiters = map[key]record.Document{}, map[key][]entry{}, map[string]chan record.Document{}
@@ -105,6 +126,7 @@ func (s store) Load(_ context.Context, name string) (record.Document, error) {
 func (s store) get(name string) record.Document {
 	d := s.docs[key{s.namespace, name}]
 	d.Overflow = len(s.overflow[key{s.namespace, name}]) > 0
+	d.NoTable = s.Table && len(s.docs) == 0
 	d.Now, d.Margin = record.Time(time.Now().Add(s.Ahead).UnixMicro()), s.Margin
 	return d
 }
