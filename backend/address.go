@@ -58,7 +58,7 @@ func ParseAddress(raw string, schemes []Scheme) (Address, error) {
 	authority, tail := cutAuthority(rest, s)
 	path, query, _ := strings.Cut(tail, "?")
 	decoded, err := url.PathUnescape(path)
-	isFile := authority == "" && s.MaxHosts == 0
+	isFile := authority == "" && s.MaxHosts == 0 && (name == "file" || !strings.Contains(path, ":")) // not USER:PASSWORD@
 	switch {
 	case err != nil || strings.Contains(tail, "#"):
 		return a, InvalidURL("expected %s. Write # as %%23 and %% as %%25", s.Form)
@@ -98,7 +98,8 @@ func (a *Address) readHosts(authority string, s Scheme) error {
 		at := strings.LastIndexByte(entry, '@')
 		user, password, _ := strings.Cut(entry[:max(at, 0)], ":")
 		login := Login{decodeCredential(user), decodeCredential(password)}
-		if hasSecretOption(user) || hasSecretOption(entry[at+1:]) {
+		afterPort := password[strings.IndexAny(password+"&", "&;, "):] // in HOST:PORT,password=A@B
+		if hasSecretOption(user) || hasSecretOption(afterPort) || hasSecretOption(entry[at+1:]) {
 			return misplacedOption()
 		}
 		if a.Login == (Login{}) {
@@ -163,7 +164,7 @@ func (a *Address) readOptions(query string, s Scheme) (err error) {
 	if s.Port != "" && !s.OwnTLS {
 		known = slices.Concat(s.Options, tlsOptions)
 	}
-	if a.Options, err = urlOptions(query, known, s.Ignored); err != nil {
+	if a.Options, err = urlOptions(query, known, s.Ignored); err != nil || s.OwnTLS {
 		return err
 	}
 	a.Files = TLSFiles{a.Options["ca"], a.Options["cert"], a.Options["key"], a.Options["server-name"]}
