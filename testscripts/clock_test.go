@@ -27,6 +27,8 @@ var wallClockFiles = map[string]string{
 	"../backend/postgres/wire.go":      "a moment in the past, which cancels a read",
 	"../backend/record/httpclock.go":   "times to show, and the last run",
 	"../backend/kubernetes/lease.go":   "whether a holder crashed more than a minute ago, by the clock of the API servers",
+	"../internal/schedule/job.go":      "the starts of periodic jobs",
+	"../internal/schedule/period.go":   "calendar periods",
 	"../internal/status/prometheus.go": "times to show",
 }
 
