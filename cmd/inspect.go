@@ -1,7 +1,7 @@
 package cmd
 
 import (
-	"bytes"
+	"bufio"
 	"cmp"
 	"context"
 	"errors"
@@ -42,8 +42,9 @@ var inspectFormats = []string{formatText, formatJSON, formatPrometheus}
 // shortestInterval limits the load that --watch causes.
 const shortestInterval = 100 * time.Millisecond
 
-const inspectLong = `Show the holders of a lock, since when and why they hold it, its queue, and its
-last run. Without a name, list all locks. With names, show all details.
+const inspectLong = `Show the holders of a lock, since when and why they hold it, its queue, its last
+run, and when a job with --once-per is due. Without a name, list all locks. With
+names, show all details.
 "dlock list", "dlock ls" and "dlock status" do the same.
 
   dlock inspect                     all locks
@@ -186,19 +187,14 @@ func allHeld(list []backend.Status) error {
 
 // emit prints a report, or writes it to the file of --output.
 func (a *app) emit(o *inspectOptions, r status.Report) error {
-	var text bytes.Buffer
-	sc := terminal.ScreenOf(a.stdout)
-	if o.output != "" {
-		sc = terminal.Screen{}
-	}
-	if err := o.print(&text, sc, r); err != nil {
-		return err
+	write := func(w io.Writer) error {
+		buffered := bufio.NewWriterSize(w, 64<<10)
+		return cmp.Or(o.print(buffered, terminal.ScreenOf(w), r), buffered.Flush())
 	}
 	if o.output != "" {
-		return atomicfile.Write(o.output, text.Bytes())
+		return atomicfile.Stream(o.output, write)
 	}
-	_, err := a.stdout.Write(text.Bytes())
-	return err
+	return write(a.stdout)
 }
 
 // print writes a report in the chosen format.

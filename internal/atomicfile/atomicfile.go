@@ -4,6 +4,7 @@ package atomicfile
 import (
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"syscall"
@@ -27,12 +28,20 @@ func Check(path string) error {
 
 // Write replaces the file atomically. It keeps the permissions of a file of this user.
 func Write(path string, text []byte) error {
+	return Stream(path, func(w io.Writer) error {
+		_, err := w.Write(text)
+		return err
+	})
+}
+
+// Stream is like Write, for a text that need not fit into memory.
+func Stream(path string, write func(io.Writer) error) error {
 	if err := Check(path); err != nil { // do not replace a device
 		return err
 	}
 	temp := filepath.Join(filepath.Dir(path), fmt.Sprintf(".%.100s.%d.tmp", filepath.Base(path), os.Getpid()))
 	_ = os.Remove(temp) // left by a killed process with the same pid
-	err := create(temp, path, text)
+	err := create(temp, path, write)
 	if err == nil {
 		err = os.Rename(temp, path)
 	}
@@ -42,8 +51,8 @@ func Write(path string, text []byte) error {
 	return err
 }
 
-// create writes text to a new file with the permissions of the file model, if that exists and belongs to this user.
-func create(path, model string, text []byte) error {
+// create writes a new file with the permissions of the file model, if that exists and belongs to this user.
+func create(path, model string, write func(io.Writer) error) error {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL|syscall.O_CLOEXEC, 0o666)
 	if err != nil {
 		return err
@@ -52,6 +61,5 @@ func create(path, model string, text []byte) error {
 	if unix.Lstat(model, &old) == nil && old.Mode&unix.S_IFMT == unix.S_IFREG && int(old.Uid) == os.Geteuid() {
 		_ = f.Chmod(os.FileMode(old.Mode).Perm())
 	}
-	_, err = f.Write(text)
-	return errors.Join(err, f.Close())
+	return errors.Join(write(f), f.Close())
 }

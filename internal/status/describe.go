@@ -8,6 +8,7 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/internal/owner"
+	"github.com/dlock/dlock/internal/schedule"
 	"github.com/dlock/dlock/internal/text"
 )
 
@@ -101,12 +102,20 @@ func origin(o backend.Owner) (about []string) {
 	case backend.Foreign:
 		about = append(about, "not dlock")
 	case backend.Detached:
-		about = append(about, "dlock acquire")
+		about = append(about, detachedBy(o))
 	}
 	if o.PID != 0 && o.Kind != backend.Detached {
 		about = append(about, fmt.Sprintf("pid %d", o.PID))
 	}
 	return about
+}
+
+// detachedBy names the origin of a lock without a process.
+func detachedBy(o backend.Owner) string {
+	if o.MinHold {
+		return "finished, kept by --min-hold"
+	}
+	return "dlock acquire"
 }
 
 // describeRun returns a text such as "ok in 41s, 12m ago on web2".
@@ -117,6 +126,8 @@ func RunResult(run backend.LastRun) string {
 	switch r := run.Result; {
 	case r == nil:
 		return "crashed, or lost the lock"
+	case r.ExitCode == backend.ExitUnknown:
+		return "ended after " + text.Short(r.Took)
 	case r.ExitCode == 0:
 		return "ok in " + text.Short(r.Took)
 	default:
@@ -172,9 +183,14 @@ func localProblems(s backend.Status) (found []string) {
 		switch pid := h.Owner.PID; {
 		case Stuck(h):
 			add("the holder (pid %d) is suspended. Resume it with: kill -CONT %d", pid, pid)
+		case owner.StateOf(h.Owner) == owner.Ended && h.Owner.Watched:
+			add("the script (pid %d) has ended; the lock stays while its steps run", pid)
 		case owner.StateOf(h.Owner) == owner.Ended:
 			add("the holder (pid %d) ended without releasing the lock%s", pid, FreeIn(h))
 		}
+	}
+	if _, err := schedule.Next(s.Period); err != nil {
+		add("%v", err)
 	}
 	for i, w := range s.Waiters {
 		switch pid := w.Owner.PID; owner.StateOf(w.Owner) {

@@ -31,6 +31,9 @@ func (r Report) WriteDetails(out io.Writer, sc terminal.Screen) error {
 		if s.Last != nil {
 			fmt.Fprintf(w, "last run\t%s\n", text.Safe(describeRun(*s.Last)))
 		}
+		for _, job := range periodicJobs(s) {
+			fmt.Fprintf(w, "next due\t%s (once per %s, last started %s)\n", dueIn(job), text.Safe(job.Period), text.Safe(RunStart(job.Last)))
+		}
 		for _, problem := range problems(s) {
 			fmt.Fprintf(w, "problem\t%s\n", sc.Paint(terminal.Red, text.Safe(problem)))
 		}

@@ -1,7 +1,10 @@
 package status
 
 import (
+	"bufio"
+	"bytes"
 	"io"
+	"strings"
 	"time"
 
 	"github.com/dlock/dlock/backend"
@@ -24,6 +27,7 @@ type (
 		Waiters  []jsonWaiter `json:"waiters"`
 		LastRun  *jsonRun     `json:"last_run,omitempty"`
 		Success  float64      `json:"last_success_seconds_ago,omitempty"`
+		OncePer  []jsonJob    `json:"once_per,omitempty"`
 		Problems []string     `json:"problems,omitempty"`
 	}
 	jsonHolder struct {
@@ -34,8 +38,14 @@ type (
 		Held    *float64      `json:"held_seconds,omitempty"`
 		Left    *float64      `json:"left_seconds,omitempty"`
 		Revoked bool          `json:"revoked,omitempty"`
+		Tail    bool          `json:"tail,omitempty"` // kept by --min-hold
 	}
-	// jsonRun is the last run that has ended. Without an exit code, it crashed or lost the lock.
+	jsonJob struct {
+		Period    string   `json:"period"`
+		Due       float64  `json:"due_in_seconds"`
+		LastStart *jsonRun `json:"last_start"`
+	}
+	// jsonRun is the last run that has ended. Without a duration, it crashed or lost the lock.
 	jsonRun struct {
 		Host     string   `json:"host,omitempty"`
 		Ago      float64  `json:"started_seconds_ago"`
@@ -66,10 +76,31 @@ func (r Report) WriteJSON(w io.Writer, indent bool) error {
 	if r.Err != nil {
 		out.Error = r.Err.Error()
 	}
-	for _, s := range r.Locks {
-		out.Locks = append(out.Locks, toJSON(s))
+	if len(r.Locks) == 0 {
+		return text.WriteJSON(w, out, indent)
 	}
-	return text.WriteJSON(w, out, indent)
+	// The locks are encoded one by one into the empty list, since 100,000 at once need hundreds of megabytes.
+	var frame, lock bytes.Buffer
+	if err := text.WriteJSON(&frame, out, indent); err != nil {
+		return err
+	}
+	b := bufio.NewWriter(w)
+	_, _ = b.Write(frame.Next(bytes.LastIndexByte(frame.Bytes(), ']'))) // Flush returns the first error
+	margin := ""
+	if indent {
+		margin = "\n    "
+	}
+	separator := margin
+	for _, s := range r.Locks {
+		lock.Reset()
+		if err := text.WriteJSON(&lock, toJSON(s), indent); err != nil {
+			return err
+		}
+		_, _ = b.WriteString(separator + strings.ReplaceAll(strings.TrimSpace(lock.String()), "\n", margin))
+		separator = "," + margin
+	}
+	_, _ = b.WriteString(strings.TrimSuffix(margin, "  ") + frame.String())
+	return b.Flush()
 }
 
 func toJSON(s backend.Status) jsonStatus {
@@ -78,8 +109,11 @@ func toJSON(s backend.Status) jsonStatus {
 		Holders: []jsonHolder{}, Waiters: []jsonWaiter{}, LastRun: runToJSON(s.Last),
 		Success: s.Last.SinceSuccess().Seconds(),
 	}
+	for _, job := range periodicJobs(s) {
+		j.OncePer = append(j.OncePer, jsonJob{job.Period, job.In.Seconds(), runToJSON(&job.Last)})
+	}
 	for _, h := range s.Holders {
-		holder := jsonHolder{Token: h.Token, Mode: h.Mode, Owner: h.Owner, Fence: h.Fence, Revoked: h.Revoked}
+		holder := jsonHolder{Token: h.Token, Mode: h.Mode, Owner: h.Owner, Fence: h.Fence, Revoked: h.Revoked, Tail: h.Owner.MinHold}
 		if h.Held >= 0 {
 			holder.Held = new(h.Held.Seconds())
 		}
@@ -104,7 +138,10 @@ func runToJSON(run *backend.LastRun) *jsonRun {
 	}
 	j := &jsonRun{Host: run.Host, Ago: run.Ago.Seconds()}
 	if r := run.Result; r != nil {
-		j.Took, j.ExitCode = new(r.Took.Seconds()), &r.ExitCode
+		j.Took = new(r.Took.Seconds())
+		if r.ExitCode != backend.ExitUnknown {
+			j.ExitCode = &r.ExitCode
+		}
 	}
 	return j
 }

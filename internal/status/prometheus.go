@@ -1,7 +1,7 @@
 package status
 
 import (
-	"bytes"
+	"bufio"
 	"fmt"
 	"io"
 	"strconv"
@@ -28,15 +28,16 @@ var metrics = []metric{
 	{"dlock_lock_last_success_start_seconds", "Start of the last run that returned 0, as a Unix time.", successStart},
 	{"dlock_lock_last_run_duration_seconds", "Duration of the last run, unless it crashed or lost the lock.", runDuration},
 	{"dlock_lock_last_run_exit_code", "Exit code of the last run, unless it crashed or lost the lock.", runExitCode},
+	{"dlock_lock_next_due_seconds", "When a job with --once-per may run again, as a Unix time.", nextDue},
 	{"dlock_lock_problems", "Number of problems that dlock inspect shows.", func(s backend.Status) string { return strconv.Itoa(len(problems(s))) }},
 }
 
 // WritePrometheus writes the text exposition format, for the textfile collector of node_exporter.
 func (r Report) WritePrometheus(out io.Writer) error {
-	var b bytes.Buffer
+	b := bufio.NewWriter(out)
 	service := fmt.Sprintf(`service="%s",namespace="%s"`, labelValue(r.Service.Address), labelValue(r.Namespace))
-	head(&b, "dlock_up", "1 if the lock service answered, else 0.")
-	fmt.Fprintf(&b, "dlock_up{%s} %s\n", service, truth(r.Err == nil))
+	head(b, "dlock_up", "1 if the lock service answered, else 0.")
+	fmt.Fprintf(b, "dlock_up{%s} %s\n", service, truth(r.Err == nil))
 	for _, m := range metrics {
 		begun := false
 		for _, s := range r.Locks {
@@ -45,24 +46,25 @@ func (r Report) WritePrometheus(out io.Writer) error {
 				continue
 			}
 			if !begun {
-				head(&b, m.name, m.help)
+				head(b, m.name, m.help)
 				begun = true
 			}
-			fmt.Fprintf(&b, "%s{%s,name=\"%s\"} %s\n", m.name, service, labelValue(s.Name), value)
+			fmt.Fprintf(b, "%s{%s,name=\"%s\"} %s\n", m.name, service, labelValue(s.Name), value)
 		}
 	}
-	_, err := out.Write(b.Bytes())
-	return err
+	return b.Flush()
 }
 
-func head(b *bytes.Buffer, name, help string) {
+func head(b io.Writer, name, help string) {
 	fmt.Fprintf(b, "# HELP %s %s\n# TYPE %s gauge\n", name, help, name)
 }
 
 // labelValue escapes a label as the format requires.
 func labelValue(s string) string {
-	return strings.NewReplacer(`\`, `\\`, "\n", `\n`, `"`, `\"`).Replace(strings.ToValidUTF8(s, "\ufffd"))
+	return labelEscapes.Replace(strings.ToValidUTF8(s, "\ufffd"))
 }
+
+var labelEscapes = strings.NewReplacer(`\`, `\\`, "\n", `\n`, `"`, `\"`)
 
 func truth(b bool) string {
 	if b {
@@ -132,6 +134,13 @@ func successStart(s backend.Status) string {
 	return unixTime(ago)
 }
 
+func nextDue(s backend.Status) string {
+	if jobs := periodicJobs(s); len(jobs) > 0 {
+		return strconv.FormatInt(s.Period.Now.Add(jobs[0].In).Unix(), 10)
+	}
+	return ""
+}
+
 func unixTime(ago time.Duration) string { return strconv.FormatInt(time.Now().Add(-ago).Unix(), 10) }
 
 func runDuration(s backend.Status) string {
@@ -142,7 +151,7 @@ func runDuration(s backend.Status) string {
 }
 
 func runExitCode(s backend.Status) string {
-	if s.Last == nil || s.Last.Result == nil {
+	if s.Last == nil || s.Last.Result == nil || s.Last.Result.ExitCode == backend.ExitUnknown {
 		return ""
 	}
 	return strconv.Itoa(s.Last.Result.ExitCode)

@@ -1,9 +1,10 @@
 package status
 
 import (
+	"bufio"
 	"fmt"
 	"io"
-	"strings"
+	"iter"
 	"time"
 
 	"github.com/dlock/dlock/backend"
@@ -26,14 +27,17 @@ var tableColumns = []terminal.Column{
 	{Title: "FENCING TOKEN", Rank: 2},
 	{Title: "TOKEN", Rank: 1},
 	{Title: "WAITERS", Rank: 11},
-	{Title: "LAST RUN", Least: 12, Rank: 7},
+	{Title: "LAST RUN", Least: 33, Rank: 7},
 }
 
 // WriteTable writes one line per holder and per problem.
 func (r Report) WriteTable(out io.Writer, sc terminal.Screen) error {
-	lines := append([]string{"lock service: " + text.Safe(DescribeService(r.Service))}, tableLines(sc, r.Locks)...)
-	_, err := io.WriteString(out, strings.Join(lines, "\n")+"\n")
-	return err
+	w := bufio.NewWriter(out)
+	fmt.Fprintln(w, "lock service:", text.Safe(DescribeService(r.Service)))
+	for _, line := range tableLines(sc, r.Locks) {
+		fmt.Fprintln(w, line)
+	}
+	return w.Flush()
 }
 
 func tableLines(sc terminal.Screen, list []backend.Status) []string {
@@ -41,7 +45,7 @@ func tableLines(sc terminal.Screen, list []backend.Status) []string {
 		return []string{"no lock is held or waited for"}
 	}
 	t := &terminal.Table{Columns: tableColumns}
-	for _, s := range unusedLast(list) {
+	for s := range unusedLast(list) {
 		for _, h := range s.Holders {
 			t.Rows = append(t.Rows, terminal.Row{Cells: holderCells(s, h)})
 		}
@@ -56,16 +60,16 @@ func tableLines(sc terminal.Screen, list []backend.Status) []string {
 }
 
 // unusedLast moves the locks that only remember a run to the end, since a small window may not show all locks.
-func unusedLast(list []backend.Status) []backend.Status {
-	var used, unused []backend.Status
-	for _, s := range list {
-		if len(s.Holders)+len(s.Waiters)+len(problems(s)) > 0 {
-			used = append(used, s)
-		} else {
-			unused = append(unused, s)
+func unusedLast(list []backend.Status) iter.Seq[backend.Status] {
+	return func(yield func(backend.Status) bool) {
+		for _, used := range []bool{true, false} {
+			for _, s := range list {
+				if used == (len(s.Holders)+len(s.Waiters)+len(problems(s)) > 0) && !yield(s) {
+					return
+				}
+			}
 		}
 	}
-	return append(used, unused...)
 }
 
 func holderCells(s backend.Status, h backend.Holder) []terminal.Cell {
@@ -99,7 +103,11 @@ func lastRun(s backend.Status) string {
 	if s.Last == nil {
 		return "-"
 	}
-	return RunResult(*s.Last) + ", " + runAge(*s.Last)
+	run := RunResult(*s.Last) + ", " + runAge(*s.Last)
+	if jobs := periodicJobs(s); len(jobs) > 0 {
+		run += ", due " + dueIn(jobs[0])
+	}
+	return run
 }
 
 func waitersCell(s backend.Status) terminal.Cell {
