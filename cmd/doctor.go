@@ -1,6 +1,7 @@
 package cmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"os"
@@ -19,6 +20,7 @@ import (
 
 // doctorOptions are the flags of dlock doctor.
 type doctorOptions struct {
+	name   string // of the lock whose place is shown
 	ttl    duration
 	strict bool
 	json   bool
@@ -27,6 +29,9 @@ type doctorOptions struct {
 const doctorLong = `Check your setup and suggest fixes. To try the lock service, dlock takes, renews
 and releases the lock dlock-doctor.
 
+The first lines show where the lock NAME is, and where each value comes from.
+Compare them on two hosts to see whether both use the same lock.
+
   dlock doctor
   dlock doctor --backend redis://localhost
   dlock doctor --strict && echo ready
@@ -34,13 +39,22 @@ and releases the lock dlock-doctor.
 ` + doctorExitCodes
 
 func newDoctorCmd(a *app, runF func(*doctorOptions) error) *cobra.Command {
-	o := &doctorOptions{ttl: duration(30 * time.Second)}
+	o := &doctorOptions{name: "NAME", ttl: duration(30 * time.Second)}
 	c := &cobra.Command{
-		Use:   "doctor [flags]",
+		Use:   "doctor [flags] [NAME]",
 		Short: "Check your setup and suggest fixes",
 		Long:  doctorLong,
-		Args:  usage(cobra.NoArgs),
-		RunE: func(c *cobra.Command, _ []string) error {
+		Args:  usage(cobra.MaximumNArgs(1)),
+		RunE: func(c *cobra.Command, args []string) error {
+			if len(args) > 0 {
+				o.name = args[0]
+			}
+			if backend.SchemeOf(o.name) != "" {
+				return usageError("expected the name of a lock; pass a URL with --backend")
+			}
+			if err := backend.CheckName(o.name); err != nil {
+				return err
+			}
 			if err := durationFromEnv(c.Flags(), "ttl", "DLOCK_TTL"); err != nil {
 				return err
 			}
@@ -49,7 +63,7 @@ func newDoctorCmd(a *app, runF func(*doctorOptions) error) *cobra.Command {
 			}
 			return a.doctor(o)
 		},
-		ValidArgsFunction: cobra.NoFileCompletions,
+		ValidArgsFunction: a.completeNames,
 	}
 	c.Flags().Var(&o.ttl, "ttl", "check for leases of `D` ($DLOCK_TTL)")
 	c.Flags().BoolVar(&o.strict, "strict", false, "exit with 1 if there are warnings")
@@ -76,10 +90,16 @@ func (a *app) doctor(o *doctorOptions) error {
 	if a.ui.quiet && !o.json && verdict(checks, o.strict) == nil {
 		return nil
 	}
+	place := backend.Locate(b, o.name)
+	for i, l := range place {
+		if l.Source == "URL" && !limits.Implicit {
+			place[i].Source = "URL from " + cmp.Or(a.settings.backendFile, a.settings.backendSource, a.machineFile)
+		}
+	}
 	if o.json {
-		err = doctor.WriteJSON(a.stdout, limits, checks)
+		err = doctor.WriteJSON(a.stdout, limits, place, checks)
 	} else {
-		err = doctor.Write(a.stdout, terminal.ScreenOf(a.stdout), limits, checks)
+		err = doctor.Write(a.stdout, terminal.ScreenOf(a.stdout), limits, place, checks)
 	}
 	if err != nil {
 		return err

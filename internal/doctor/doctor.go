@@ -170,6 +170,9 @@ func (d *doctor) handOver(ctx context.Context, first backend.Hold) {
 			d.add(backend.Good("hand-over", "a waiter got the lock after %s", roundTime(time.Since(begun))))
 		}
 	case r = <-got:
+		if r.err == nil {
+			d.fail("exclusion", "use another lock service", errors.New("a second client got the lock while the first one held it"))
+		}
 		d.fail("release", "", acquire.Undo(first))
 	}
 	if !d.fail("hand-over", "dlock run cannot wait for a busy lock here", r.err) {
@@ -181,21 +184,26 @@ func (d *doctor) handOver(ctx context.Context, first backend.Hold) {
 func roundTime(d time.Duration) string { return d.Round(10 * time.Microsecond).String() }
 
 // WriteJSON writes the results as JSON.
-func WriteJSON(out io.Writer, limits backend.Limits, checks []backend.Check) error {
+func WriteJSON(out io.Writer, limits backend.Limits, place []backend.Location, checks []backend.Check) error {
 	return text.WriteJSON(out, struct {
-		Backend status.Service  `json:"backend"`
-		Checks  []backend.Check `json:"checks"`
-	}{status.ServiceOf(limits), checks}, true)
+		Backend  status.Service     `json:"backend"`
+		Location []backend.Location `json:"location,omitempty"`
+		Checks   []backend.Check    `json:"checks"`
+	}{status.ServiceOf(limits), place, checks}, true)
 }
 
 // Write writes the results for people: a line per check, and hints.
-func Write(out io.Writer, sc terminal.Screen, limits backend.Limits, checks []backend.Check) error {
+func Write(out io.Writer, sc terminal.Screen, limits backend.Limits, place []backend.Location, checks []backend.Check) error {
 	styles := map[backend.Level]terminal.Style{backend.OK: terminal.Green, backend.Warn: terminal.Yellow, backend.Fail: terminal.Red}
 	widest := 0
 	for _, c := range checks {
 		widest = max(widest, terminal.Width(c.Name))
 	}
-	if _, err := fmt.Fprintf(out, "lock service: %s\n", text.Safe(status.DescribeService(limits))); err != nil {
+	head := "lock service: " + text.Safe(status.DescribeService(limits)) + "\n"
+	for _, l := range place {
+		head += text.Safe(fmt.Sprintf("  %s: %s (%s)", l.What, l.Value, l.Source)) + "\n"
+	}
+	if _, err := io.WriteString(out, head); err != nil {
 		return err
 	}
 	for _, c := range checks {
