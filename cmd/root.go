@@ -146,6 +146,7 @@ func subcommands(a *app) map[string]func() *cobra.Command {
 		"renew":      func() *cobra.Command { return newRenewCmd(a, nil) },
 		"release":    func() *cobra.Command { return newReleaseCmd(a, nil) },
 		"inspect":    func() *cobra.Command { return newInspectCmd(a, nil) },
+		"forget":     func() *cobra.Command { return newForgetCmd(a) },
 		"doctor":     func() *cobra.Command { return newDoctorCmd(a, nil) },
 		"bench":      func() *cobra.Command { return newBenchCmd(a, nil) },
 		"completion": func() *cobra.Command { return newCompletionCmd(a) },
