@@ -24,7 +24,7 @@ var scriptCommand = regexp.MustCompile(`redis\.call\('([a-z]+)'`)
 func scriptCommands(t *testing.T) []string {
 	t.Helper()
 	commands := map[string]bool{"eval": true, "evalsha": true}
-	for _, s := range []func() script{takeScript, releaseScript, renewScript, withdrawScript, attachScript, revokeScript, inspectScript, forgetScript} {
+	for _, s := range []func() script{takeScript, releaseScript, renewScript, withdrawScript, attachScript, revokeScript, inspectScript, forgetScript, detachScript, periodScript} {
 		for _, m := range scriptCommand.FindAllStringSubmatch(s().text, -1) {
 			commands[m[1]] = true
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/internal/boottime"
+	"github.com/dlock/dlock/internal/rediscommon"
 )
 
 // withdrawnFor is how long a finished token cannot take the lock, in case a delayed request still arrives.
@@ -19,6 +20,9 @@ const withdrawnFor = time.Minute
 // maxUnreached is how many times in a row the server may miss the subscription of a waiter. It can break at any
 // moment, but if it is always missing, the server or a proxy does not support pub/sub.
 const maxUnreached = 5
+
+// vanishedPoll is the time between two tries while a lost lease lasts and other holders have the lock.
+const vanishedPoll = 250 * time.Millisecond
 
 // acquisition is one request for a lock, from its start until it is granted or abandoned. It implements
 // contend.Driver.
@@ -35,6 +39,8 @@ type acquisition struct {
 	subscription *subscription
 	askAfter     time.Duration // when to ask again without a message
 	unreached    int           // how many times in a row the server missed the subscription
+	seen         string        // the state at the last answer, see lua/vanished.lua
+	witness      rediscommon.Witness
 }
 
 // Acquire takes the lock, or waits in the queue for it.
@@ -47,7 +53,7 @@ func (b *Backend) Acquire(ctx context.Context, req backend.Request) (backend.Hol
 		return nil, err
 	}
 	defer a.unsubscribe()
-	return contend.Acquire(contend.WithoutTimers(ctx), req, a)
+	return contend.Acquire(ctx, req, a)
 }
 
 func (b *Backend) newAcquisition(req backend.Request) (*acquisition, error) {
@@ -74,7 +80,7 @@ type ownerText struct {
 func (b *Backend) ownerText(owner backend.Owner) (string, error) {
 	last := b.owner.Load()
 	if last == nil || last.owner != owner {
-		text, err := json.Marshal(owner)
+		text, err := json.Marshal(rediscommon.TrackedOwner{Owner: owner, Tracked: true})
 		if err != nil {
 			return "", fmt.Errorf("owner: %w", err)
 		}
@@ -97,11 +103,24 @@ func (a *acquisition) Try(ctx context.Context) (backend.Hold, error) {
 	}
 	switch r.status() {
 	case "held":
+		if err := a.b.refuseReplica(ctx); err != nil {
+			a.unanswered = true
+			return nil, err
+		}
 		return a.hold(sent, r), nil
+	case "vanished":
+		a.witness.Lost()
+		a.askAfter = vanishedPoll
+		return nil, &backend.BusyError{}
 	case "busy":
 		a.unreached = 0
+		a.seen = r.text(5)
+		a.witness.Stored(r.ms(6))
 		return nil, a.busy(r)
 	case "unreached":
+		if a.subscription != nil && !a.subscription.begun { // its connection is slow
+			return nil, &backend.BusyError{}
+		}
 		if a.unreached++; a.unreached >= maxUnreached {
 			return nil, errUnreached
 		}
@@ -113,9 +132,13 @@ func (a *acquisition) Try(ctx context.Context) (backend.Hold, error) {
 
 // args returns the arguments of takeScript.
 func (a *acquisition) args() []any {
-	args := []any{a.req.Token, a.req.TTL.Milliseconds(), a.text, a.req.Name}
-	if a.stay > 0 {
-		args = append(args, a.stay.Milliseconds())
+	stay := a.stay.Milliseconds()
+	if a.req.NoWait {
+		stay = -1
+	}
+	args := []any{a.req.Token, a.req.TTL.Milliseconds(), a.text, a.req.Name, stay}
+	if stay > 0 {
+		args = append(args, a.seen, a.witness.Lease().Milliseconds())
 	}
 	return args
 }
@@ -126,14 +149,16 @@ var errUnreached = fmt.Errorf("%w: a waiter cannot be woken, since PUBLISH does 
 
 // hold returns the lock that a reply grants. Its lease starts before the request was sent.
 func (a *acquisition) hold(sent boottime.Instant, r reply) *hold {
-	return &hold{b: a.b, name: a.req.Name, host: a.req.Owner.Host, keys: a.keys, ttl: a.req.TTL, unanswered: a.unanswered, grant: backend.Grant{
-		Token: a.req.Token, Fence: r.fence(2), Lease: backend.Lease{Sent: sent, TTL: r.ms(3), Every: a.req.TTL / 3}, Last: r.lastRun(4),
-	}}
+	fence, lease := r.fence(2), backend.Lease{Sent: sent, TTL: r.ms(3), Every: a.req.TTL / 3}
+	return &hold{
+		b: a.b, name: a.req.Name, host: a.req.Owner.Host, start: min(fence, r.fence(1)), keys: a.keys, ttl: a.req.TTL, unanswered: a.unanswered,
+		grant: backend.Grant{Token: a.req.Token, Fence: fence, Lease: lease, Last: r.lastRun(4, 5)},
+	}
 }
 
 // Withdraw leaves the queue, and releases what an unanswered request may have taken.
 func (a *acquisition) Withdraw(ctx context.Context) {
-	if !a.unanswered && a.stay == 0 || !a.b.connected.Load() {
+	if !a.unanswered && a.stay == 0 && a.seen == "" || !a.b.connected.Load() {
 		return // there is nothing to undo
 	}
 	_, _ = a.b.run(ctx, withdrawScript, a.keys, withBlock(a.unanswered, a.req.Token)...)

@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strconv"
@@ -37,7 +38,7 @@ func (b *Backend) Check(ctx context.Context, _ time.Duration) (checks []backend.
 
 // checkNode looks at one server; its name comes before what is found.
 func (b *Backend) checkNode(ctx context.Context, node redis.Cmdable, name string) []backend.Check {
-	info, err := node.Info(ctx).Result()
+	info, err := await(ctx, func() (string, error) { return node.Info(ctx).Result() })
 	if redis.HasErrorPrefix(err, "NOPERM") {
 		return []backend.Check{backend.Problem("settings", backend.Warn,
 			"grant +info to see eviction, persistence and replicas", "%sthis user may not run INFO", name)}
@@ -58,6 +59,9 @@ func (b *Backend) checkNode(ctx context.Context, node redis.Cmdable, name string
 // version holds the server's version against what the scripts need.
 func version(name, info string) backend.Check {
 	const check = "version"
+	if v := field(info, "valkey_version"); v != "" { // its redis_version never changes
+		return backend.Good(check, "%sValkey %s", name, v)
+	}
 	v := field(info, "redis_version")
 	var major, minor int
 	_, _ = fmt.Sscanf(v, "%d.%d", &major, &minor) // what cannot be read is 0
@@ -116,12 +120,12 @@ func (b *Backend) replication(name, info string) backend.Check {
 // shape finds out whether the URL says what kind of service it is.
 func (b *Backend) shape(name, info string) backend.Check {
 	const check = "kind"
-	cluster, mode := field(info, "cluster_enabled") == "1", field(info, "redis_mode")
+	cluster, mode := field(info, "cluster_enabled") == "1", cmp.Or(field(info, "redis_mode"), field(info, "server_mode"))
 	switch {
 	case mode == "sentinel":
 		return backend.Problem(check, backend.Fail, "use redis+sentinel://HOST:26379/MASTER",
 			"%sthis is a sentinel and no server", name)
-	case cluster && !b.opts.Cluster:
+	case cluster && !b.opts.Cluster && !b.opts.noIndex:
 		return backend.Problem(check, backend.Fail, "use redis+cluster:// in the URL", "%sthis is a node of a cluster", name)
 	case b.opts.Cluster:
 		return backend.Good(check, "%sa master of a cluster", name)

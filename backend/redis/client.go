@@ -12,9 +12,15 @@ import (
 )
 
 const (
-	dialLimit  = 3 * time.Second
+	// Limits for a single server, unless the context of a request ends earlier.
+	dialLimit   = 15 * time.Second
+	answerLimit = time.Minute
+
 	bufferSize = 4096 // bytes; a process has few connections, and small replies
 )
+
+// nodeLimit returns how long one of several servers may take, before the client library asks the next one.
+func (o *Options) nodeLimit() time.Duration { return 3 * time.Second << o.slowness }
 
 // silent swallows the client library's own log.
 type silent struct{}
@@ -25,7 +31,7 @@ func (silent) Printf(context.Context, string, ...any) {}
 // newClient returns a client for one server, for sentinels or for a cluster. The client never retries: dlock must know
 // of each request without an answer, since that request may still take the lock. A new connection sends only HELLO, and
 // SELECT unless the database is 0. Then the client calls onConnect.
-func newClient(o Options, onConnect func(context.Context, *redis.Conn) error) redis.UniversalClient {
+func newClient(o Options, r *role, onConnect func(context.Context, *redis.Conn) error) redis.UniversalClient {
 	redis.SetLogger(silent{})
 	switch {
 	case o.Master != "":
@@ -41,7 +47,9 @@ func newClient(o Options, onConnect func(context.Context, *redis.Conn) error) re
 	}
 	s := o.single()
 	s.OnConnect = onConnect
-	return newServerClient(s)
+	c := newServerClient(s)
+	c.AddHook(r)
+	return c
 }
 
 func newServerClient(o *redis.Options) *redis.Client {
@@ -91,7 +99,7 @@ func (o *Options) single() *redis.Options {
 	s := &redis.Options{
 		Username: o.Username, Password: o.Password, DB: o.DB,
 		Protocol: 3, DisableIdentity: true, MaintNotificationsConfig: noNotifications(),
-		MaxRetries: -1, DialerRetries: 1, DialTimeout: dialLimit, ContextTimeoutEnabled: true,
+		MaxRetries: -1, DialerRetries: 1, DialTimeout: dialLimit, ReadTimeout: answerLimit, ContextTimeoutEnabled: true,
 		ReadBufferSize: bufferSize, WriteBufferSize: bufferSize, PipelinePoolSize: -1,
 	}
 	if o.Socket != "" {
@@ -108,7 +116,7 @@ func (o *Options) failover() *redis.FailoverOptions {
 		SentinelUsername: o.SentinelUsername, SentinelPassword: o.SentinelPassword,
 		Username: o.Username, Password: o.Password, DB: o.DB,
 		Protocol: 3, DisableIdentity: true,
-		MaxRetries: -1, DialerRetries: 1, DialTimeout: dialLimit, ContextTimeoutEnabled: true,
+		MaxRetries: -1, DialerRetries: 1, DialTimeout: o.nodeLimit(), ReadTimeout: o.nodeLimit(), ContextTimeoutEnabled: true,
 		ReadBufferSize: bufferSize, WriteBufferSize: bufferSize, PipelinePoolSize: -1,
 		TLSConfig: o.TLS,
 	}
@@ -119,7 +127,7 @@ func (o *Options) cluster() *redis.ClusterOptions {
 		Addrs: o.Addrs, Username: o.Username, Password: o.Password,
 		Protocol: 3, DisableIdentity: true, MaintNotificationsConfig: noNotifications(),
 		MaxRedirects: -1, // otherwise, the library also repeats a request after its connection broke
-		MaxRetries:   -1, DialerRetries: 1, DialTimeout: dialLimit, ContextTimeoutEnabled: true,
+		MaxRetries:   -1, DialerRetries: 1, DialTimeout: o.nodeLimit(), ReadTimeout: o.nodeLimit(), ContextTimeoutEnabled: true,
 		ReadBufferSize: bufferSize, WriteBufferSize: bufferSize, PipelinePoolSize: -1,
 		TLSConfig: o.TLS,
 	}

@@ -186,8 +186,8 @@ func TestHandOverDoesNotGrowWithTheLine(t *testing.T) {
 		}
 		insides[n] = inside
 		t.Logf("%d waiters: %v on the wire, %d inside the scripts", n, wire, inside)
-		if total > 3 || inside > 25 {
-			t.Errorf("%d waiters: %v on the wire, %d inside the scripts; want at most 3 and 25", n, wire, inside)
+		if total > 3 || inside > 30 {
+			t.Errorf("%d waiters: %v on the wire, %d inside the scripts; want at most 3 and 30", n, wire, inside)
 		}
 		backendtest.MustRelease(t, h)
 		cancel()

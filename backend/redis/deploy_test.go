@@ -421,7 +421,7 @@ func TestParseURLRefuses(t *testing.T) {
 		"redis+sentinel://u:secret@h":        "does not name the master",
 		"redis+sentinel://u:secret@h/main/x": "must be a number",
 		"redis+cluster://u:secret@h/1":       "no database numbers",
-		"redis+cluster://u:secret@h?db=1":    "unknown option ?db",
+		"redis+cluster://u:secret@h?db=1":    "no database numbers",
 		"redis+other://u:secret@h":           "expected redis://",
 	} {
 		_, err := ParseURL(text)

@@ -12,6 +12,8 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/limited"
+	"github.com/dlock/dlock/internal/rediscommon"
 )
 
 // serverError is one kind of error that a Redis server sends.
@@ -33,10 +35,11 @@ var serverErrors = []serverError{
 	{"ERR ACL failure in script", backend.ErrDenied, true, "%s: the ACL of this user does not allow "},
 	{"MOVED", backend.ErrInvalid, true, "%s is a node of a cluster: use redis+cluster:// in its URL"},
 	{"ASK", backend.ErrInvalid, true, "%s is a node of a cluster: use redis+cluster:// in its URL"},
-	{"CROSSSLOT", backend.ErrInvalid, true, "%s is a node of a cluster: use redis+cluster:// in its URL"},
+	{"CROSSSLOT", backend.ErrInvalid, true, "%s is a node of a cluster: use redis+cluster:// in its URL, or ?index=false if it hides its shards"},
 	{"READONLY", backend.ErrUnavailable, false, "%s is a replica, and cannot be written: name its primary, or use redis+sentinel://"},
 	{"LOADING", backend.ErrUnavailable, false, "%s is still loading its data"},
 	{"WRONGTYPE", backend.ErrUnavailable, true, "%s: a key of this lock holds something other than a lock; its keys: redis-cli --scan --pattern '*NAME*'"},
+	{"TOOLARGE", backend.ErrUnavailable, true, "%s: the record of this lock is " + limited.TooLarge(limited.Record).Error()},
 	{"OOM", backend.ErrUnavailable, false, "%s is out of memory (maxmemory)"},
 	{"MISCONF", backend.ErrUnavailable, false, "%s cannot write its data to disk and refuses all writes"},
 	{"NOREPLICAS", backend.ErrUnavailable, false, "%s has too few replicas (min-replicas-to-write) and refuses all writes"},
@@ -100,6 +103,13 @@ func (b *Backend) translate(err error) error {
 // other words before the prefix.
 func (b *Backend) fromServer(err redis.Error) error {
 	address, text, known := b.opts.address(), err.Error(), serverErrors
+	if version, ok := strings.CutPrefix(text, "NEWERFORMAT "); ok {
+		return backend.NewerFormat("the lock on "+address, int(integer(version)), rediscommon.Format)
+	}
+	if b.role.sentinel.Load() && strings.HasPrefix(text, "ERR unknown command") {
+		msg := address + " is a sentinel: use " + formSentinel
+		return &backend.ServiceError{Msg: msg, Kind: backend.ErrInvalid, Err: err, Final: true, Unchanged: true}
+	}
 	if b.opts.Cluster {
 		known = slices.Concat(clusterErrors, serverErrors)
 	}

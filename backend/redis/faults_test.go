@@ -520,10 +520,10 @@ func TestKeysOfAnotherType(t *testing.T) {
 	t.Parallel()
 	s := redistest.Start(t)
 	b, client := at(t, s.Addr()), s.Client()
-	names := []string{"lock", "state", "queue", "holders", "withdrawn", "index"}
+	names := []string{"lock", "state", "queue", "holders", "withdrawn", "places", "index"}
 	for place, what := range names {
-		if place == keyWithdrawn {
-			continue // it is only looked for
+		if place == keyWithdrawn || place == keyPlaces {
+			continue // only some requests read them
 		}
 		for _, mode := range []backend.Mode{backendtest.Exclusive, backendtest.Shared} {
 			if place == keyHolders && mode == backendtest.Exclusive {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/contend"
+	"github.com/dlock/dlock/internal/rediscommon"
 )
 
 // hold is an acquired lock.
@@ -13,6 +14,7 @@ type hold struct {
 	b          *Backend
 	name       string
 	host       string // of the owner
+	start      uint64 // when the lock was taken, in microseconds on the clock of the server
 	keys       lockKeys
 	ttl        time.Duration
 	grant      backend.Grant
@@ -38,8 +40,22 @@ func (h *hold) Renew(ctx context.Context) (backend.Lease, error) {
 
 // Release releases the lock.
 func (h *hold) Release(ctx context.Context, ran *backend.Result) error {
-	return contend.Release(contend.WithoutTimers(ctx), func(ctx context.Context) error {
-		r, err := h.b.run(ctx, releaseScript, h.keys, withBlock(h.unanswered, h.grant.Token, runText(h.grant.Fence, h.host, ran))...)
+	return h.end(ctx, releaseScript, h.grant.Token, runText(h.start, h.host, ran))
+}
+
+// Detach stores the last run, and leaves a detached lock that ends after left.
+func (h *hold) Detach(ctx context.Context, left time.Duration, ran *backend.Result) error {
+	if left <= 0 {
+		return h.Release(ctx, ran)
+	}
+	return h.end(ctx, detachScript, h.grant.Token, h.name, runText(h.start, h.host, ran), rediscommon.Millis(left))
+}
+
+// end runs the last script of this hold, and repeats it if necessary.
+func (h *hold) end(ctx context.Context, s func() script, args ...any) error {
+	args = withBlock(h.unanswered, args...)
+	return contend.Release(ctx, func(ctx context.Context) error {
+		r, err := h.b.run(ctx, s, h.keys, args...)
 		if err != nil {
 			return err
 		}

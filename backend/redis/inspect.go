@@ -10,6 +10,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/rediscommon"
 )
 
 // Inspect returns the state of locks. Without names it uses the index, which lists the locks of the last month.
@@ -22,41 +23,63 @@ func (b *Backend) Inspect(ctx context.Context, names ...string) ([]backend.Statu
 			return nil, err
 		}
 	}
-	locks := make([]lockKeys, len(names))
-	for i, name := range names {
-		var err error
-		if locks[i], err = b.keys(name, ""); err != nil {
+	list := make([]backend.Status, 0, len(names))
+	for some := range slices.Chunk(names, batch) {
+		statuses, err := b.inspect(ctx, some)
+		if err != nil {
 			return nil, err
 		}
-	}
-	answers, err := b.runEach(ctx, inspectScript, locks)
-	if err != nil {
-		return nil, err
-	}
-	var list []backend.Status
-	for i, a := range answers {
-		s := backend.Status{Name: names[i], Err: a.err}
-		if a.err == nil {
-			s = status(names[i], locks[i][keyLock], a.reply)
-		} else if !all && !unreadable(a.err) {
-			return nil, a.err
-		}
-		if !all || s.Listed() {
-			list = append(list, s)
+		for _, s := range statuses {
+			if !all && s.Err != nil && !unreadable(s.Err) {
+				return nil, s.Err
+			}
+			if !all || s.Listed() {
+				list = append(list, s)
+			}
 		}
 	}
 	return list, nil
 }
 
+// batch is the number of locks in one round trip.
+const batch = 200
+
+func (b *Backend) inspect(ctx context.Context, names []string) (list []backend.Status, err error) {
+	locks := make([]lockKeys, len(names))
+	for i, name := range names {
+		if locks[i], err = b.keys(name, ""); err != nil {
+			return nil, err
+		}
+	}
+	answers, err := b.runEach(ctx, inspectScript, locks)
+	for i, a := range answers {
+		s := backend.Status{Name: names[i], Err: a.err}
+		if a.err == nil {
+			s = status(names[i], locks[i][keyLock], a.reply)
+		}
+		list = append(list, s)
+	}
+	return list, err
+}
+
 // unreadable reports whether the server works, but the keys of a lock hold something else.
 func unreadable(err error) bool {
-	return errors.Is(err, backend.ErrUnavailable) && !backend.Retryable(err)
+	return errors.Is(err, backend.ErrUnavailable) && !errors.Is(err, backend.ErrDenied)
 }
 
 // status reads the reply of inspectScript.
 func status(name, key string, r reply) backend.Status {
 	s := backend.Status{
-		Name: name, Fence: r.fence(2), Last: r.lastRun(3), Holders: r.holders(4), Waiters: r.waiters(5), Problems: r.problems(4, key),
+		Name: name, Fence: r.fence(2), Last: r.lastRun(3, 6), Holders: r.holders(4), Waiters: r.waiters(5), Problems: r.problems(4, key),
+	}
+	if period := r.period(7); period.Text != nil {
+		s.Period = &period
+	}
+	for i := range s.Waiters {
+		s.Waiters[i].Alive = r.number(8) == 1
+	}
+	if size := r.number(9); size > rediscommon.MaxToken {
+		s.Problems = []string{rediscommon.LargeValue(key, size)}
 	}
 	slices.SortStableFunc(s.Holders, func(a, b backend.Holder) int { return cmp.Compare(b.Held, a.Held) })
 	return s
@@ -64,15 +87,14 @@ func status(name, key string, r reply) backend.Status {
 
 // names returns the names of the locks in the namespace, sorted.
 func (b *Backend) names(ctx context.Context) ([]string, error) {
-	var found []string
-	_, err := b.call(ctx, func(ctx context.Context) (any, error) {
-		var err error
-		if c, ok := b.client().(*redis.ClusterClient); ok {
-			found, err = b.scan(ctx, c)
-		} else {
-			found, err = b.client().ZRange(ctx, b.index, 0, -1).Result()
+	found, err := call(ctx, b, func(client redis.UniversalClient) ([]string, error) {
+		if c, ok := client.(*redis.ClusterClient); ok {
+			return b.scanCluster(ctx, c)
 		}
-		return []any{"done", ""}, err
+		if b.opts.noIndex {
+			return b.scan(ctx, client)
+		}
+		return client.ZRange(ctx, b.index, 0, -1).Result()
 	})
 	if err != nil {
 		return nil, err
@@ -85,19 +107,26 @@ func (b *Backend) names(ctx context.Context) ([]string, error) {
 	return slices.Compact(found), nil
 }
 
-// scan searches all masters of a cluster for locks.
-func (b *Backend) scan(ctx context.Context, c *redis.ClusterClient) (names []string, err error) {
+// scanCluster searches all masters of a cluster for locks.
+func (b *Backend) scanCluster(ctx context.Context, c *redis.ClusterClient) (names []string, err error) {
 	var mu sync.Mutex
 	err = c.ForEachMaster(ctx, func(ctx context.Context, node *redis.Client) error {
-		keys := node.ScanType(ctx, 0, b.statePattern(), 1000, "hash").Iterator()
-		for keys.Next(ctx) {
-			if name, ok := b.nameOf(keys.Val()); ok {
-				mu.Lock()
-				names = append(names, name)
-				mu.Unlock()
-			}
-		}
-		return keys.Err()
+		found, err := b.scan(ctx, node)
+		mu.Lock()
+		defer mu.Unlock()
+		names = append(names, found...)
+		return err
 	})
 	return names, err
+}
+
+// scan searches one server for locks.
+func (b *Backend) scan(ctx context.Context, node redis.Cmdable) (names []string, err error) {
+	keys := node.ScanType(ctx, 0, b.statePattern(), 1000, "hash").Iterator()
+	for keys.Next(ctx) {
+		if name, ok := b.nameOf(keys.Val()); ok {
+			names = append(names, name)
+		}
+	}
+	return names, keys.Err()
 }

@@ -20,6 +20,7 @@ const (
 	keyQueue
 	keyHolders
 	keyWithdrawn
+	keyPlaces
 	keyIndex // not in a cluster
 )
 
@@ -35,8 +36,8 @@ func (b *Backend) keys(name, token string) (lockKeys, error) {
 	if err != nil {
 		return nil, err
 	}
-	k := lockKeys{lock, base + stateSuffix, base + ":q", base + ":h", base + ":d:" + token, b.index}
-	if b.opts.Cluster {
+	k := lockKeys{lock, base + stateSuffix, base + ":q", base + ":h", base + ":d:" + token, base + ":w", b.index}
+	if b.opts.Cluster || b.opts.noIndex {
 		return k[:keyIndex], nil
 	}
 	return k, nil

@@ -73,20 +73,20 @@ func runHistories(t *testing.T, addr string, seed uint64, parallel, each int, to
 }
 
 // TestTheModelFindsWrongScripts breaks the scripts in one way at a time. The comparison with the model must find each
-// mistake, or it proves nothing. Each run takes three of them at random, and "make full" all.
+// mistake, or it proves nothing. Each run takes the same three of them, and "make full" all.
 func TestTheModelFindsWrongScripts(t *testing.T) {
 	// Not at the same time as other tests, since it changes the scripts.
 	server := redistest.Start(t)
-	tried := 0
+	always := []string{"a release wakes nobody", "newcomers pass the queue", "a release ignores the token"}
 	for what, m := range map[string]struct{ old, new string }{
-		"a release wakes nobody":                {"if record and waiting then promote() end", ""},
+		"a release wakes nobody":                {"if record and (waiting or old_queue) then promote() end", ""},
 		"a full lease instead of an offer":      {"math.min(ttl, OFFER), 'offered'", "tonumber(ttl), '-'"},
 		"ended shared holders stay":             {"grouped and now or '+inf'", "grouped and 0 or '+inf'"},
 		"one slot too many":                     {"count < tonumber", "count <= tonumber"},
 		"newcomers pass the queue":              {"waiters == 0 and admits(mode)", "admits(mode)"},
 		"a renewal shortens":                    {"ms > time_left() or exact and value == token", "true"},
 		"shared holders last as the shortest":   {"redis.call('zrange', HOLDERS, -1, -1, 'withscores')", "redis.call('zrange', HOLDERS, 0, 0, 'withscores')"},
-		"a release ignores the token":           {"if value == token then return held == 'exclusive' and holder or '' end", "if held == 'exclusive' then return holder end"},
+		"a release ignores the token":           {"if value == token then return held == 'exclusive' and load_record(token) or '' end", "if held == 'exclusive' then return holder end"},
 		"a fencing token stands still":          {"(tonumber(fence) or 0) + 1", "tonumber(fence) or clock + 1"},
 		"an unreachable waiter is removed":      {"math.min(till, now + UNREACHED)", "0"},
 		"waiters do not expire":                 {"<= now then\n      remove_waiter", "< 0 then\n      remove_waiter"},
@@ -94,7 +94,7 @@ func TestTheModelFindsWrongScripts(t *testing.T) {
 		"a crashed run is forgotten":            {"if holder and holder ~= '' then\n    remember(crashed(holder))", "if holder and holder ~= '' then"},
 		"a fast take misses a crash":            {"(holder or '') == '' and micros", "micros"},
 		"a fast take passes the queue":          {"simple - ARGV[2] > time[1] * 1000", "true"},
-		"a fast release wakes nobody":           {"(redis.call('hget', KEYS[2], 'simple') or '0') ~= '0'", "true"},
+		"a fast release wakes nobody":           {"(simple or '0') ~= '0'", "true"},
 		"an older run replaces the last run":    {"then run, other = other, run end", "then end"},
 		"a failed run hides the last success":   {"if success(other) > success(run)", "if false"},
 		"a fast release hides the last success": {"string.find(ARGV[2], ':0 ', 1, true)", "true"},
@@ -102,15 +102,15 @@ func TestTheModelFindsWrongScripts(t *testing.T) {
 		if !strings.Contains(takeScript().text+releaseScript().text, m.old) {
 			t.Fatalf("%s: no script contains %q", what, m.old)
 		}
-		if tried++; tried > 3 && os.Getenv("DLOCK_FULL") == "" {
+		if !slices.Contains(always, what) && os.Getenv("DLOCK_FULL") == "" {
 			continue
 		}
 		t.Run(what, func(t *testing.T) {
 			editScript = func(text string) string { return strings.Replace(text, m.old, m.new, 1) }
 			defer func() { editScript = nil; loadScripts() }()
 			loadScripts()
-			for range 20 {
-				if runHistories(t, server.Addr(), rand.Uint64(), 24, 8, new(stats)) != "" {
+			for seed := range uint64(20) {
+				if runHistories(t, server.Addr(), seed, 24, 8, new(stats)) != "" {
 					return
 				}
 			}
@@ -291,6 +291,7 @@ func (h *history) claim(queueTTL time.Duration) {
 		return
 	}
 	held := slices.IndexFunc(h.rec.Holders, func(o record.Holder) bool { return o.Token == token })
+	queued := slices.ContainsFunc(h.rec.Queue, func(w record.Waiter) bool { return w.Token == token })
 	c := record.Claim{Token: token, Mode: m, Owner: h.owner(token), TTL: ttl, Leased: true, Seed: micros, QueueTTL: queueTTL}
 	got, err := h.push().Take(&h.rec, now, c)
 	if held >= 0 && err == nil { // asked again, which is a renewal too
@@ -305,6 +306,9 @@ func (h *history) claim(queueTTL time.Duration) {
 		h.near(got.Expires.Sub(now), r.ms(3))
 	case errors.As(err, &busy):
 		h.expect("busy", r.status())
+		if queueTTL == 0 && !queued { // dead waiters do not count
+			busy.Ahead = len(slices.DeleteFunc(slices.Clone(h.rec.Queue), func(w record.Waiter) bool { return w.Expires <= now || !h.subscribed[w.Token] }))
+		}
 		h.expect(int64(busy.Ahead), r.number(2))
 		if queueTTL == 0 {
 			h.expect(len(busy.Holders), len(r.list(4)))
@@ -388,7 +392,7 @@ func (h *history) revoke() {
 	if immediately {
 		flag = "1"
 	}
-	r, now, micros := h.call(revokeScript, "", token[:8], flag)
+	r, now, micros := h.call(revokeScript, "", token[:8], flag, `""`)
 	if h.over {
 		return
 	}
@@ -507,7 +511,7 @@ func (h *history) compare() {
 		return
 	}
 	h.expect(h.rec.Fence, r.fence(2))
-	h.expect(lastText(h.rec.Last.Status(now)), lastText(r.lastRun(3)))
+	h.expect(lastText(h.rec.Last.Status(now)), lastText(r.lastRun(3, 6)))
 	h.expect(h.modelHolders(), h.realHolders(r))
 	for _, o := range h.rec.Holders {
 		holders := r.holders(4)

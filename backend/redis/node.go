@@ -58,7 +58,7 @@ func (n *Node) Names(ctx context.Context) ([]string, error) { return n.b.names(c
 // Do sends plain commands together, and returns their replies: nil for a missing value. It returns the
 // first error of any command. The other commands are executed all the same.
 func (n *Node) Do(ctx context.Context, commands ...[]any) ([]any, error) {
-	reply, err := n.call(ctx, func(ctx context.Context, client redis.Cmdable) (any, error) {
+	return call(ctx, n.b, func(client redis.UniversalClient) ([]any, error) {
 		p := client.Pipeline()
 		for _, c := range commands {
 			p.Do(ctx, c...)
@@ -77,29 +77,19 @@ func (n *Node) Do(ctx context.Context, commands ...[]any) ([]any, error) {
 		}
 		return replies, err
 	})
-	replies, _ := reply.([]any)
-	return replies, err
 }
 
 // Run runs a script.
 func (n *Node) Run(ctx context.Context, script *redis.Script, keys []string, args ...any) (Reply, error) {
-	reply, err := n.call(ctx, func(ctx context.Context, client redis.Cmdable) (any, error) {
+	reply, err := call(ctx, n.b, func(client redis.UniversalClient) (any, error) {
 		return script.Run(ctx, client, keys, args...).Result()
 	})
 	list, _ := reply.([]any)
 	return list, err
 }
 
-func (n *Node) call(ctx context.Context, request func(context.Context, redis.Cmdable) (any, error)) (any, error) {
-	r, err := n.b.call(ctx, func(ctx context.Context) (any, error) {
-		v, err := request(ctx, n.b.client())
-		return []any{v, nil}, err
-	})
-	if err != nil {
-		return nil, err
-	}
-	return r[0], nil
-}
+// RefuseReplica returns an error if the server is a replica that accepts writes. Call it after taking a lock.
+func (n *Node) RefuseReplica(ctx context.Context) error { return n.b.refuseReplica(ctx) }
 
 // Subscribe subscribes to a channel until ctx ends, and again whenever the connection breaks. It sends each message to
 // messages. It sends 1 to changes when a subscription begins, and -1 when it ends. Messages in between are missed.

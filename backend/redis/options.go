@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/rediscommon"
 )
 
 // Options say where the Redis servers are, and how to use them.
@@ -34,6 +35,10 @@ type Options struct {
 	Warn func(msg string) // prints a warning about a risk for locks; may be nil
 
 	Scheme string // of the URL in messages, without the "s" for TLS. Default: redis
+
+	namesDB  bool // the URL has a database number
+	noIndex  bool // the server has shards, so a script cannot reach the index
+	slowness int  // see nodeLimit
 }
 
 const (
@@ -47,13 +52,20 @@ const (
 
 // schemes lists the URLs of this service.
 var schemes = []backend.Scheme{
-	{Name: "redis", Form: "redis://HOST:6379/DB", Port: ServerPort, MinHosts: 1, MaxHosts: 1, Options: []string{"db", "replicas"}},
-	{Name: "rediss", Form: "rediss://HOST:6379/DB", Port: ServerPort, MinHosts: 1, MaxHosts: 1, Options: []string{"db", "replicas"}, TLS: true},
-	{Name: schemeUnix, Form: "redis+unix:///PATH/OF/SOCKET", Options: []string{"db", "replicas"}},
-	{Name: "redis+sentinel", Form: formSentinel, Port: sentinelPort, MinHosts: 1, MaxHosts: backend.AnyHosts, Options: sentinelOptions},
-	{Name: "rediss+sentinel", Form: formSentinel, Port: sentinelPort, MinHosts: 1, MaxHosts: backend.AnyHosts, Options: sentinelOptions, TLS: true},
-	{Name: "redis+cluster", Form: formCluster, Port: ServerPort, MinHosts: 1, MaxHosts: backend.AnyHosts, Options: []string{"replicas"}},
-	{Name: "rediss+cluster", Form: formCluster, Port: ServerPort, MinHosts: 1, MaxHosts: backend.AnyHosts, Options: []string{"replicas"}, TLS: true},
+	scheme("redis", "redis://HOST:6379/DB", ServerPort, 1),
+	scheme("rediss", "rediss://HOST:6379/DB", ServerPort, 1),
+	{Name: schemeUnix, Form: "redis+unix:///PATH/OF/SOCKET", Options: rediscommon.Options, Ignored: rediscommon.Ignored},
+	scheme("redis+sentinel", formSentinel, sentinelPort, backend.AnyHosts),
+	scheme("rediss+sentinel", formSentinel, sentinelPort, backend.AnyHosts),
+	scheme("redis+cluster", formCluster, ServerPort, backend.AnyHosts),
+	scheme("rediss+cluster", formCluster, ServerPort, backend.AnyHosts),
+}
+
+func scheme(name, form, port string, maxHosts int) backend.Scheme {
+	return backend.Scheme{
+		Name: name, Form: form, Port: port, MinHosts: 1, MaxHosts: maxHosts, TLS: strings.HasPrefix(name, "rediss"),
+		Options: append([]string{"index"}, rediscommon.NetworkOptions...), Ignored: rediscommon.Ignored,
+	}
 }
 
 // ServerPort is the default port of a Redis server.
@@ -64,8 +76,6 @@ const (
 	formCluster  = "redis+cluster://HOST:6379,HOST:6379"
 )
 
-var sentinelOptions = []string{"db", "replicas", "sentinel-user", "sentinel-password"}
-
 // Open opens the locks that a URL names.
 func Open(raw string, s backend.Settings) (backend.Backend, error) {
 	opts, err := ParseURL(raw)
@@ -73,12 +83,13 @@ func Open(raw string, s backend.Settings) (backend.Backend, error) {
 		return nil, err
 	}
 	opts.Namespace, opts.Warn, opts.Reload = s.NamespaceOr("dlock"), s.Warn, backend.Reload(s, ParseURL)
+	rediscommon.WarnOfDatabases(raw, schemes, s)
 	return New(opts), nil
 }
 
 // ParseURL parses a backend URL. docs/backends/redis.md describes them. Errors are ErrInvalid.
 func ParseURL(raw string) (Options, error) {
-	a, err := backend.ParseAddress(raw, schemes)
+	a, err := rediscommon.ParseAddress(raw, schemes)
 	if err != nil {
 		return Options{}, err
 	}
@@ -89,22 +100,25 @@ func ParseURL(raw string) (Options, error) {
 func ParseServer(a backend.Address) (o Options, err error) {
 	o = Options{Username: a.User, Password: a.Password, Addrs: a.Hosts, TLS: a.TLS}
 	o.SentinelUsername, o.SentinelPassword = a.Options["sentinel-user"], a.Options["sentinel-password"]
-	db := cmp.Or(a.Options["db"], strings.Trim(a.Path, "/"))
+	db, _ := rediscommon.Database(a)
+	index, err := rediscommon.Bool(a, "index", true)
+	if err != nil {
+		return o, err
+	}
+	o.noIndex, o.namesDB = !index, db != ""
 	switch _, variant, _ := strings.Cut(a.Scheme, "+"); "+" + variant {
 	case suffixSentinel:
-		path := ""
-		o.Master, path, _ = strings.Cut(strings.Trim(a.Path, "/"), "/")
-		db = cmp.Or(a.Options["db"], path)
+		o.Master, _, _ = strings.Cut(strings.Trim(a.Path, "/"), "/")
 		if o.Master == "" {
 			return o, backend.InvalidURL("it does not name the master. Expected %s", formSentinel)
 		}
 	case suffixCluster:
 		o.Cluster = true
-		if db != "" {
+		if db != "" && db != "0" {
 			return o, backend.InvalidURL("a Redis cluster has no database numbers. Expected %s", formCluster)
 		}
 	case "+unix":
-		db, o.Socket = a.Options["db"], a.Path
+		o.Socket = a.Path
 		if o.Socket == "" {
 			return o, backend.InvalidURL("it names no socket. Expected redis+unix:///PATH/OF/SOCKET")
 		}

@@ -26,6 +26,7 @@ type request struct {
 	mode     backend.Mode
 	ttl      time.Duration
 	owner    backend.Owner
+	revoker  string
 	readable bool
 }
 
@@ -46,8 +47,12 @@ func parseRequest(text string) (r request) {
 	}
 	ms, _ := strconv.ParseInt(words[1], 10, 64)
 	r = request{mode: parseMode(words[0]), ttl: backend.Millis(ms)}
-	if r.readable = json.Unmarshal([]byte(words[4]), &r.owner) == nil; !r.readable {
-		r.owner = backend.Owner{}
+	var owner struct {
+		backend.Owner
+		Revoker string `json:"revoked_by"`
+	}
+	if r.readable = json.Unmarshal([]byte(words[4]), &owner) == nil; r.readable {
+		r.owner, r.revoker = owner.Owner, owner.Revoker
 	}
 	r.owner.Kind = backend.OwnerKind(words[2])
 	return r
@@ -77,23 +82,23 @@ func (r reply) since(moment int64) time.Duration {
 	return max(0, backend.Millis((integer(r.text(1))-moment)/1000))
 }
 
-// runText returns "FENCE RESULT HOST" with a result such as "1m30s:0", or nothing if no command ran.
-func runText(fence uint64, host string, ran *backend.Result) string {
+// runText returns "START RESULT HOST" with a result such as "1m30s:0", or nothing if no command ran.
+func runText(start uint64, host string, ran *backend.Result) string {
 	if ran == nil {
 		return ""
 	}
-	return strconv.FormatUint(fence, 10) + " " + ran.Took.String() + ":" + strconv.Itoa(ran.ExitCode) + " " + url.PathEscape(host)
+	return strconv.FormatUint(start, 10) + " " + ran.Took.String() + ":" + strconv.Itoa(ran.ExitCode) + " " + url.PathEscape(host)
 }
 
-// lastRun reads "FENCE RESULT HOST", which the fencing token of the last success may follow. A crash has the result
-// "crashed".
-func (r reply) lastRun(i int) *backend.LastRun {
+// lastRun reads "START RESULT HOST", which the start of the last success may follow. A crash has the result
+// "crashed". The element tracked repeats the start of a tracked run.
+func (r reply) lastRun(i, tracked int) *backend.LastRun {
 	words := strings.Split(r.text(i), " ")
 	if len(words) < 3 {
 		return nil
 	}
 	host, _ := url.PathUnescape(words[2])
-	run := &backend.LastRun{Host: host, Ago: r.since(integer(words[0]))}
+	run := &backend.LastRun{Host: host, Ago: r.since(integer(words[0])), Tracked: r.text(tracked) == words[0]}
 	took, code, _ := strings.Cut(words[1], ":")
 	duration, err := time.ParseDuration(took)
 	exitCode, err2 := strconv.Atoi(code)
@@ -112,8 +117,9 @@ func (r reply) holder(i int) backend.Holder {
 	h := parseHolder(text)
 	shown := backend.Holder{
 		Token: h.token, Owner: h.owner, Mode: h.mode, Fence: h.fence, Held: -1, Leased: left >= 0, Left: left, Revoked: h.flag == "revoked",
+		Tail: h.owner.MinHold,
 	}
-	if h.fence > 0 {
+	if h.fence > 0 && h.fence < r.fence(1)+uint64(time.Second.Microseconds()) { // otherwise the clock was set back
 		shown.Held = r.since(int64(h.fence))
 	}
 	return shown

@@ -11,6 +11,7 @@ package redis
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"strconv"
 	"strings"
@@ -34,6 +35,7 @@ type Backend struct {
 	reloader      backend.Reloader[Options]
 	clock         func() boottime.Instant
 	checkEviction sync.Once
+	role          role
 	connected     atomic.Bool // there was a connection
 	served        atomic.Bool // the server has executed a request
 }
@@ -56,7 +58,7 @@ func New(opts Options) *Backend {
 
 // connect returns a client with these options. It dials when it is first used.
 func (b *Backend) connect(opts Options) *connection {
-	return &connection{opts, newClient(opts, func(ctx context.Context, _ *redis.Conn) error {
+	return &connection{opts, newClient(opts, &b.role, func(ctx context.Context, _ *redis.Conn) error {
 		b.connected.Store(true)
 		return ctx.Err() // do not send a request that nobody waits for any longer
 	})}
@@ -94,7 +96,10 @@ func (b *Backend) Attach(ctx context.Context, name, token string, ttl time.Durat
 	if ttl == 0 { // the record was lost
 		ttl = max(r.ms(3), time.Second)
 	}
-	return &hold{b: b, name: name, keys: k, ttl: ttl, grant: backend.Grant{Token: token, Fence: record.fence}}, nil
+	return &hold{
+		b: b, name: name, host: record.owner.Host, start: min(record.fence, r.fence(1)), keys: k, ttl: ttl,
+		grant: backend.Grant{Token: token, Fence: record.fence},
+	}, nil
 }
 
 // Revoke takes the lock away from a holder. A run notices it at its next renewal.
@@ -106,7 +111,8 @@ func (b *Backend) Revoke(ctx context.Context, name, prefix string, immediately b
 	if prefix == "" {
 		return backend.Holder{}, fmt.Errorf("%w: the token is empty", backend.ErrInvalid)
 	}
-	r, err := b.run(ctx, revokeScript, k, prefix, immediately) // go-redis sends a bool as 1 or 0
+	revoker, _ := json.Marshal(backend.Revoker(ctx))                    // cannot fail
+	r, err := b.run(ctx, revokeScript, k, prefix, immediately, revoker) // go-redis sends a bool as 1 or 0
 	if err == nil && r.status() == "foreign" {
 		err = fmt.Errorf("%w: another program holds this lock, and dlock does not release it; the key is %s", backend.ErrUnsupported, k[keyLock])
 	} else if err == nil {

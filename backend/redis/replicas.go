@@ -18,20 +18,23 @@ func (b *Backend) runReplicated(ctx context.Context, s func() script, k lockKeys
 		return b.run(ctx, s, k, args...)
 	}
 	args = b.firstArgs(args)
-	acknowledged, waitErr := int64(-1), error(nil)
-	r, err := b.call(ctx, func(ctx context.Context) (any, error) {
+	type replies struct{ eval, wait *redis.Cmd }
+	got, err := call(ctx, b, func(redis.UniversalClient) (replies, error) {
 		node, err := b.nodeOf(ctx, k)
 		if err != nil {
-			return nil, err
+			return replies{}, err
 		}
 		eval, wait, err := b.pipe(ctx, node, func(p redis.Pipeliner) *redis.Cmd { return p.EvalSha(ctx, s().hash, k, args...) })
-		if redis.HasErrorPrefix(eval.Err(), "NOSCRIPT") {
+		if isUnknownScript(eval.Err()) {
 			eval, wait, err = b.pipe(ctx, node, func(p redis.Pipeliner) *redis.Cmd { return p.Eval(ctx, s().text, k, args...) })
 		}
-		acknowledged, _ = wait.Int64() // 0 if it failed
-		waitErr = wait.Err()
-		return eval.Val(), b.withCommand(ctx, k, cmp.Or(err, eval.Err()))
+		return replies{eval, wait}, b.withCommand(ctx, k, cmp.Or(err, eval.Err()))
 	})
+	if err != nil {
+		return nil, err
+	}
+	r, err := parse(got.eval.Val())
+	acknowledged, waitErr := got.wait.Int64() // 0 if it failed
 	if err == nil && redis.HasErrorPrefix(waitErr, "NOPERM") {
 		return r, b.translate(waitErr)
 	}

@@ -36,7 +36,14 @@ func TestConformance(t *testing.T) {
 			backendtest.Run(t, namespace, func(t *testing.T) backendtest.Service {
 				db++
 				address := server.URL() + "/" + strconv.Itoa(db)
-				return backendtest.Service{Dial: func(namespace string) backend.Backend { return open(t, address, namespace) }}
+				admin := server.Database(db)
+				return backendtest.Service{
+					Dial: func(namespace string) backend.Backend { return open(t, address, namespace) },
+					Wipe: func() { redistest.Do(t, admin, "flushdb") },
+					Newer: func(name string) {
+						redistest.Do(t, admin, "hset", redistest.SideKey(namespace, name, "m"), "version", 99)
+					},
+				}
 			})
 		})
 	}

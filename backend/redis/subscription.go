@@ -16,6 +16,7 @@ import (
 type subscription struct {
 	messages chan message
 	close    context.CancelFunc
+	begun    bool // Wait has received its first message
 }
 
 // message is what a waiter hears: ask for the lock after askAfter. The subscription has ended if err is set.
@@ -37,7 +38,7 @@ func (b *Backend) subscribe(channel string) *subscription {
 			go b.watchSentinel(ctx, addr, s)
 		}
 	}
-	go b.receive(ctx, b.client().Subscribe(ctx, channel), s)
+	go b.receive(ctx, channel, s)
 	return s
 }
 
@@ -49,7 +50,8 @@ func send[T any](ctx context.Context, to chan<- T, value T) {
 	}
 }
 
-func (b *Backend) receive(ctx context.Context, sub *redis.PubSub, s *subscription) {
+func (b *Backend) receive(ctx context.Context, channel string, s *subscription) {
+	sub := b.client().Subscribe(ctx, channel)
 	defer sub.Close()
 	defer context.AfterFunc(ctx, func() { sub.Close() })() // ends Receive, which does not watch ctx
 	for ctx.Err() == nil {
@@ -121,6 +123,7 @@ func (a *acquisition) Wait(ctx context.Context) error {
 		case <-timer.C:
 			return nil
 		case m := <-a.subscription.messages:
+			a.subscription.begun = true
 			switch {
 			case m.err != nil:
 				a.unsubscribe()

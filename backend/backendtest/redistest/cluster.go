@@ -58,7 +58,7 @@ func (c *ClusterServers) slots(i int) (begin, end int) {
 // works reports whether every node knows all the others and all the slots.
 func (c *ClusterServers) works(t testing.TB) bool {
 	for _, node := range c.Nodes {
-		client := node.newClient()
+		client := node.newClient(0)
 		state := info(t.Context(), client, "cluster", "info")
 		client.Close()
 		if state["cluster_state"] != "ok" || state["cluster_size"] != "3" || state["cluster_known_nodes"] != "3" {
@@ -159,7 +159,7 @@ func Sentinels(t testing.TB, args ...string) *SentinelServers {
 
 // replicates reports whether both ends of the replication say that it works.
 func replicates(t testing.TB, master, replica *Server) bool {
-	from, to := master.newClient(), replica.newClient()
+	from, to := master.newClient(0), replica.newClient(0)
 	defer from.Close()
 	defer to.Close()
 	return strings.Contains(info(t.Context(), from, "info", "replication")["slave0"], "state=online") &&
@@ -189,7 +189,7 @@ func (s *SentinelServers) knowsAll(t testing.TB, sentinel *Server) bool {
 }
 
 func sentinelClient(sentinel *Server) *redis.SentinelClient {
-	return redis.NewSentinelClient(sentinel.newClient().Options())
+	return redis.NewSentinelClient(sentinel.newClient(0).Options())
 }
 
 // SentinelAddrs lists the sentinels' addresses.
@@ -206,7 +206,7 @@ func (s *SentinelServers) SentinelAddrs() []string {
 func (s *SentinelServers) AwaitFailover(t testing.TB) {
 	t.Helper()
 	backendtest.Eventually(t, "the replica is the master", func() bool {
-		replica := s.Replica.newClient()
+		replica := s.Replica.newClient(0)
 		defer replica.Close()
 		return s.allName(t, s.Replica) && info(t.Context(), replica, "info", "replication")["role"] == "master"
 	})

@@ -88,7 +88,7 @@ func (s *Server) launch() error {
 		program, args = s.clock.Under(program, args)
 	}
 	s.Daemon = daemon.Start(s.t, filepath.Join(s.Dir, "log"), program, args...)
-	client := s.newClient()
+	client := s.newClient(0)
 	defer client.Close()
 	for deadline := time.Now().Add(backendtest.Patience); ; time.Sleep(5 * time.Millisecond) {
 		select {
@@ -136,17 +136,36 @@ func (s *Server) URL() string {
 }
 
 // Client returns a client of the server, closed after the test.
-func (s *Server) Client() *redis.Client {
-	c := s.newClient()
+func (s *Server) Client() *redis.Client { return s.Database(0) }
+
+// Database returns a client of one database, closed after the test.
+func (s *Server) Database(db int) *redis.Client {
+	c := s.newClient(db)
 	s.t.Cleanup(func() { c.Close() })
 	return c
 }
 
-func (s *Server) newClient() *redis.Client {
+func (s *Server) newClient(db int) *redis.Client {
 	return redis.NewClient(&redis.Options{
-		Addr: s.Addr(), TLSConfig: s.tls, MaxRetries: -1, DisableIdentity: true,
+		Addr: s.Addr(), DB: db, TLSConfig: s.tls, MaxRetries: -1, DisableIdentity: true,
 		MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
 	})
+}
+
+// Do sends a command that must succeed.
+func Do(t testing.TB, c *redis.Client, command ...any) {
+	t.Helper()
+	if err := c.Do(t.Context(), command...).Err(); err != nil && !errors.Is(err, redis.Nil) {
+		t.Fatalf("%.200v: %v", command, err)
+	}
+}
+
+// SideKey returns one of the keys beside a lock whose name has no braces.
+func SideKey(namespace, name, suffix string) string {
+	if namespace == "" {
+		return "dlock:{" + name + "}:raw:" + suffix
+	}
+	return namespace + ":{" + name + "}:" + suffix
 }
 
 // Restart kills the server if it lives, and starts it on the same port and directory

@@ -3,12 +3,15 @@
 --
 -- This short script needs few commands for the most frequent case: nobody waits for an exclusive lock, and the run
 -- succeeded. In all other cases, release_busy.lua continues.
-if not ARGV[3] and (ARGV[2] == '' or string.find(ARGV[2], ':0 ', 1, true)) and redis.call('get', KEYS[1]) == ARGV[1] and (redis.call('hget', KEYS[2], 'simple') or '0') ~= '0' then
-  redis.call('del', KEYS[1])
-  if ARGV[2] == '' then
-    redis.call('hdel', KEYS[2], 'holder')
-  else
-    redis.call('hset', KEYS[2], 'holder', '', 'last', ARGV[2])
+if not ARGV[3] and (ARGV[2] == '' or string.find(ARGV[2], ':0 ', 1, true)) and redis.call('get', KEYS[1]) == ARGV[1] then
+  local version, simple = unpack(redis.call('hmget', KEYS[2], 'version', 'simple'))
+  if tonumber(version) == FORMAT and (simple or '0') ~= '0' then
+    redis.call('del', KEYS[1])
+    if ARGV[2] == '' then
+      redis.call('hdel', KEYS[2], 'holder')
+    else
+      redis.call('hset', KEYS[2], 'holder', '', 'last', ARGV[2], 'tracked', string.match(ARGV[2], '^%d+'))
+    end
+    return 'done'
   end
-  return 'done'
 end

@@ -1,4 +1,4 @@
--- Continues release.lua if its short script has not returned. scripts.go puts state.lua and rules.lua in between.
+-- Continues release.lua if its short script has not returned. scripts.go puts the common files in between.
 
 local token, run, block = ARGV[1], ARGV[2], tonumber(ARGV[3])
 
@@ -17,9 +17,9 @@ end
 
 clean()
 local record = holder_of(token)
-if record then finish(token, run) end
+if record then finish(token, run, true) end
 if block then withdraw(block) end
 if record and not held and waiting and kept > 0 then leave_gap() end
-if record and waiting then promote() end
+if record and (waiting or old_queue) then promote() end
 save()
 return { record and 'done' or 'lost', micros }

@@ -1,7 +1,7 @@
 -- Revokes the only holder whose token starts with prefix. A run keeps the lock until it has stopped its command, unless
--- immediately is '1'.
+-- immediately is '1'. The revoker is a JSON string.
 
-local prefix, immediately = ARGV[1], ARGV[2] == '1'
+local prefix, immediately, revoker = ARGV[1], ARGV[2] == '1', ARGV[3]
 
 if held == 'foreign' then return { 'foreign', micros } end
 clean()
@@ -16,12 +16,12 @@ if not found then
   save()
   return { 'lost', micros }
 end
-local token, ttl, kind = string.match(found[1], '^(%S+) %d+ %S+ %S+ (%d+) (%S+)')
+local token, flag, ttl, kind = string.match(found[1], '^(%S+) %d+ (%S+) %S+ (%d+) (%S+)')
 if immediately or kind ~= 'run' then
   finish(token or found[1], crashed(found[1]))
   promote()
-else
-  store_holder(token, found[1], 'revoked', ttl)
+elseif flag ~= 'revoked' then
+  store_holder(token, with_owner(found[1], 'revoked_by', revoker), 'revoked', ttl)
 end
 save()
 return { 'done', micros, found }

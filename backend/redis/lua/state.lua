@@ -8,18 +8,24 @@
 --   STATE      hash    fence: last fencing token, holder: record of the exclusive holder, last: the last
 --                      run that has ended, kept: when this hash expires, simple: see save, withdrawn: when
 --                      the last WITHDRAWN expires, foreign: when another program was last seen, gap: see
---                      promote, h:TOKEN: record of a shared or slots holder, w:TOKEN: record of a waiter
+--                      promote, h:TOKEN: record of a shared or slots holder, w:TOKEN: record of a waiter,
+--                      version: of this format, tracked: START of the last run if it is backend.LastRun.Tracked,
+--                      period: "VERSION TEXT" of backend.PeriodRecord
 --   HOLDERS    zset    token of a shared or slots holder -> end of its lease
---   WITHDRAWN  string  exists if the token of this request must not take the lock any more
+--   WITHDRAWN  string  1 if the token of this request must no longer take the lock. Before that, a waiter keeps
+--                      its witness here, see vanished.lua
+--   PLACES     zset    only in format 1, see format1.lua
 --   INDEX      zset    name of a lock -> when dlock may forget it. A cluster has no index, since it would
 --                      be in another slot
 --
 -- A request is "MODE TTL KIND HOST OWNER", a holder "TOKEN FENCE FLAG REQUEST" with the flag -, offered or
--- revoked, a waiter "END SINCE REQUEST", and a run "FENCE RESULT HOST", and for a
--- run without success also the fencing token of the last successful one. Times are in milliseconds, but a fencing
--- token is the time in microseconds when the lock was taken.
+-- revoked, a waiter "END SINCE REQUEST", and a run "START RESULT HOST", and for a run without success also the
+-- START of the last successful one. Times are in milliseconds. But START and a fencing token are the time in
+-- microseconds when the lock was taken. They differ only after the clock was set back.
+--
+-- Commands that format 2 did not need at first are sent with pcall, since a user's ACL may lack them.
 
-local LOCK, STATE, QUEUE, HOLDERS, WITHDRAWN, INDEX = unpack(KEYS)
+local LOCK, STATE, QUEUE, HOLDERS, WITHDRAWN, PLACES, INDEX = unpack(KEYS)
 
 local DAY = 24 * 3600 * 1000
 
@@ -29,7 +35,7 @@ local DAY = 24 * 3600 * 1000
 if ARGV[#ARGV] == '!' and redis.acl_check_cmd then
   for _, command in ipairs({
     { 'eval', '', '0' }, { 'evalsha', '', '0' }, { 'time' },
-    { 'get', LOCK }, { 'set', LOCK, 'v' }, { 'del', LOCK }, { 'exists', LOCK }, { 'pttl', LOCK }, { 'pexpireat', LOCK, '0' },
+    { 'get', LOCK }, { 'set', LOCK, 'v' }, { 'del', LOCK }, { 'pttl', LOCK }, { 'pexpireat', LOCK, '0' },
     { 'hget', STATE, 'f' }, { 'hmget', STATE, 'f' }, { 'hset', STATE, 'f', 'v' }, { 'hdel', STATE, 'f' },
     { 'lindex', QUEUE, '0' }, { 'lrange', QUEUE, '0', '0' }, { 'llen', QUEUE }, { 'lpos', QUEUE, 'm' },
     { 'rpush', QUEUE, 'm' }, { 'lrem', QUEUE, '0', 'm' },
@@ -48,16 +54,21 @@ local time = redis.call('time')
 local clock = time[1] * 1000000 + time[2]
 local micros, now = string.format('%.0f', clock), math.floor(clock / 1000)
 
-local value = redis.call('get', LOCK)
-local fence, holder, last, kept, simple, withdrawn, foreign, gap =
-  unpack(redis.call('hmget', STATE, 'fence', 'holder', 'last', 'kept', 'simple', 'withdrawn', 'foreign', 'gap'))
+local version, fence, holder, last, tracked, kept, simple, withdrawn, foreign, gap, old_fence, old_token, old_mode =
+  unpack(redis.call('hmget', STATE, 'version', 'fence', 'holder', 'last', 'tracked', 'kept', 'simple', 'withdrawn',
+    'foreign', 'gap', 'f', 'x', 'mode'))
+if (tonumber(version) or 0) > FORMAT then return redis.error_reply('NEWERFORMAT ' .. version) end
+if #(fence or '') + #(holder or '') + #(last or '') > MAX_RECORD then return redis.error_reply('TOOLARGE record') end
+local size = tonumber(redis.pcall('strlen', LOCK)) or 0
+local value = size > MAX_TOKEN and 'dlock:unread' or redis.call('get', LOCK)
 kept, withdrawn = tonumber(kept) or 0, tonumber(withdrawn) or 0
 local GAP = 100 -- how long a release leaves the lock free for other programs, ms
 if (tonumber(gap) or 0) > now + GAP then gap = nil end -- the clock was set back
 local changed = false -- fence, holder or last
 
-local waiting = redis.call('llen', QUEUE) > 0 -- fails before anything is written if QUEUE is not a list
-local count = 0                               -- shared and slots holders
+local queued = tonumber(redis.pcall('llen', QUEUE)) -- nil if QUEUE is not a list
+local waiting = (queued or 0) > 0
+local count = 0 -- shared and slots holders
 
 -- Writes what has changed. If somebody deleted STATE, it stays away: it would have no expiry.
 --
@@ -67,7 +78,8 @@ local function save()
   local next = '0'
   if not waiting and count == 0 and now > withdrawn then next = string.format('%.0f', kept - 30 * DAY) end
   if kept == 0 or not changed and simple == next then return end
-  redis.call('hset', STATE, 'fence', fence or '', 'holder', holder or '', 'last', last or '', 'simple', next)
+  redis.call('hset', STATE, 'fence', fence or '', 'holder', holder or '', 'last', last or '', 'simple', next,
+    'tracked', tracked or '', 'version', FORMAT, 'f', tonumber(fence) and fence or '0')
   changed, simple = false, next
 end
 
@@ -87,33 +99,22 @@ local function keep(name, ms)
   if INDEX then
     redis.call('zadd', INDEX, kept, name)
     redis.call('zremrangebyscore', INDEX, '-inf', now)
-    redis.call('pexpireat', INDEX, now + 500 * DAY) -- longer than any lease
+    redis.call('pexpireat', INDEX, math.max(kept, now + 500 * DAY)) -- longer than any lease
   end
   redis.call('hset', STATE, 'kept', kept)
   for _, key in ipairs({ STATE, QUEUE, HOLDERS }) do redis.call('pexpireat', key, kept) end
 end
 
--- Returns the unfinished run of a holder that did not release the lock, or '' if there was none. Nothing ran if a
--- waiter was offered the lock and did not answer.
-local function crashed(record)
-  local number, flag, kind, host = string.match(record or '', '^%S+ (%d+) (%S+) %S+ %d+ (%S+) (%S*)')
-  if kind ~= 'run' or flag == 'offered' then return '' end
-  return number .. ' crashed ' .. host
+-- Makes all later fencing tokens larger than number.
+local function raise_fence(number)
+  if (tonumber(number) or 0) > (tonumber(fence) or 0) then fence, changed = number, true end
 end
 
--- Returns the fencing token of the last successful run that run knows, or ''.
-local function success(run)
-  return string.match(run, '^(%d+) %S+:0 ') or string.match(run, '^%d+ %S+ %S* (%d+)$') or ''
-end
+-- Reports whether this field of the owner in a record is true. In a JSON string, the quotes would be escaped.
+local function owner_has(record, field) return string.find(record, ',"' .. field .. '":true', 1, true) ~= nil end
 
--- Makes run the last run, unless it is empty or a later one is known. The last run also knows the last success.
-local function remember(run)
-  local number, other = tonumber(string.match(run, '^%d+')), last or ''
-  if not number then return end
-  if number < tonumber(string.match(other, '^%d+') or 0) then run, other = other, run end
-  if success(other) > success(run) then run = string.match(run, '^%S+ %S+ %S*') .. ' ' .. success(other) end
-  last, changed = run, true
-end
+-- Returns a record whose owner has one more field.
+local function with_owner(record, field, json) return string.sub(record, 1, -2) .. ',"' .. field .. '":' .. json .. '}' end
 
 -- Returns the record of a new holder with the next fencing token: the time, or one more than the last
 -- token if that is larger. So it grows also if the server was restarted with older data.

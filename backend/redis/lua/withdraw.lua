@@ -6,8 +6,8 @@ local token, block = ARGV[1], tonumber(ARGV[2])
 clean()
 local record = holder_of(token)
 if record then finish(token, '') end
-if redis.call('lrem', QUEUE, 1, token) == 1 then redis.call('hdel', STATE, 'w:' .. token) end
-if block then withdraw(block) end
+remove_waiter(token)
+if block then withdraw(block) else redis.call('del', WITHDRAWN) end
 promote()
 save()
 return { 'done', micros }

@@ -1,0 +1,67 @@
+package redis
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/dlock/dlock/backend"
+)
+
+// call sends a request to the server, and translates its error. It returns soon after ctx has ended.
+func call[T any](ctx context.Context, b *Backend, request func(redis.UniversalClient) (T, error)) (T, error) {
+	conn := b.conn.Load()
+	v, err := await(ctx, func() (T, error) { return request(conn.client) })
+	if err == nil {
+		b.served.Store(true)
+		return v, nil
+	}
+	if c, ok := conn.client.(*redis.ClusterClient); ok {
+		c.ReloadState(ctx) // another node may have the lock now
+	}
+	if ctx.Err() != nil && !errors.As(err, new(redis.Error)) {
+		err = b.noAnswer(context.Cause(ctx))
+	} else {
+		err = b.retryDenied(b.translate(err))
+	}
+	if errors.Is(err, backend.ErrNoAnswer) && !b.served.Load() {
+		b.allowMoreTime(conn)
+	}
+	return v, err
+}
+
+// lastChance is the time that the server has for its answer after the end of a request's context. An answer saves
+// undoing a request with an unknown outcome.
+const lastChance = 200 * time.Millisecond
+
+// await runs a request in a goroutine, since the client library watches for deadlines, but not for cancellation.
+func await[T any](ctx context.Context, request func() (T, error)) (T, error) {
+	var value T
+	done := make(chan error, 1)
+	go func() {
+		var err error
+		value, err = request()
+		done <- err
+	}()
+	select {
+	case err := <-done:
+		return value, err
+	case <-ctx.Done():
+	}
+	select {
+	case err := <-done:
+		return value, err
+	case <-time.After(lastChance):
+		return *new(T), ctx.Err()
+	}
+}
+
+// allowMoreTime doubles the time that each of several servers has, since all connections may be slow.
+func (b *Backend) allowMoreTime(conn *connection) {
+	if opts := conn.opts; (opts.Cluster || opts.Master != "") && opts.nodeLimit() < answerLimit {
+		opts.slowness++
+		b.replace(conn, opts)
+	}
+}

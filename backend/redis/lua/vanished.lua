@@ -1,0 +1,43 @@
+-- Lets a waiter tell a lock that the server has lost from one that was released. See rediscommon.Witness.
+--
+-- With each request, the waiter returns what it saw last, "NUMBER FENCE LEASE STAY": the number of its witness, the last
+-- fencing token, and when the lease and its own stay in the queue would end.
+
+local seen, seen_fence, seen_lease, seen_stay = string.match(ARGV[6] or '', '^(%d+) (%d+) (%d+) (%d+)$')
+local same_holder = seen and seen_fence == fence
+local SLACK = 200 -- between TIME and PTTL on a busy server, ms
+
+local function witness_number(witness) return tonumber(string.match(witness or '', '^asked (%d+)') or 0) end
+
+-- Reports whether the server has lost data, or LOCK was deleted before its end. Call it before clean.
+local function has_vanished(witness)
+  if not seen then return false end
+  if witness_number(witness) < tonumber(seen) then return true end
+  if value then return false end
+  if kept == 0 then return now < tonumber(seen_stay) end -- forget.lua refuses while the waiter is in the queue
+  if expired then return same_holder and now + SLACK < tonumber(seen_lease) and not owner_has(expired, 'min_hold') end
+  return #ended > 0 and #redis.call('zrangebyscore', HOLDERS, now + SLACK, '+inf', 'limit', 0, 1) > 0
+end
+
+-- Keeps the lock busy for ms, in place of the lost leases. It returns false if other holders have the lock.
+local function cover(name, ms)
+  if held and not (held == 'exclusive' and (same_holder or value == PLACEHOLDER)) then return false end
+  keep(name, ms)
+  if held then
+    extend(value, ms)
+  else
+    grant(PLACEHOLDER, 'exclusive ' .. ms .. ' detached  ' .. PLACEHOLDER_OWNER, ms, '-')
+  end
+  save()
+  return true
+end
+
+-- Stores the next witness, and returns what the waiter sees now and the longest TTL of the holders.
+local function observe(witness, stay)
+  local number = witness_number(witness)
+  if not redis.pcall('set', WITHDRAWN, 'asked ' .. number + 1, 'px', WITNESS_TTL).err then number = number + 1 end
+  local lease = held and math.max(time_left(), 0) or 0
+  local ttl = lease
+  for _, h in ipairs(holders(BATCH)) do ttl = math.max(ttl, string.match(h[1], '^%S+ %d+ %S+ %S+ (%d+)') or 0) end
+  return string.format('%d %.0f %.0f %.0f', number, tonumber(fence) or 0, now + lease, now + stay), ttl
+end

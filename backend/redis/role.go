@@ -1,0 +1,49 @@
+package redis
+
+import (
+	"context"
+	"sync/atomic"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/dlock/dlock/backend"
+)
+
+// role is what a single server said about itself in its last answer to HELLO, which each new connection sends.
+type role struct{ replica, sentinel atomic.Bool }
+
+// ProcessHook reads the answers to HELLO.
+func (r *role) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
+	return func(ctx context.Context, cmd redis.Cmder) error {
+		err := next(ctx, cmd)
+		if hello, ok := cmd.(*redis.MapStringInterfaceCmd); ok && err == nil && cmd.Name() == "hello" {
+			r.replica.Store(hello.Val()["role"] == "replica")
+			r.sentinel.Store(hello.Val()["mode"] == "sentinel")
+		}
+		return err
+	}
+}
+
+// DialHook changes nothing.
+func (*role) DialHook(next redis.DialHook) redis.DialHook { return next }
+
+// ProcessPipelineHook changes nothing.
+func (*role) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
+	return next
+}
+
+// refuseReplica returns an error if a replica has granted a lock. With replica-read-only no, it accepts writes that its
+// primary never sees. A primary gets no request.
+func (b *Backend) refuseReplica(ctx context.Context) error {
+	if !b.role.replica.Load() {
+		return nil
+	}
+	_, err := call(ctx, b, func(client redis.UniversalClient) (any, error) { // it may have been promoted
+		return nil, client.Process(ctx, redis.NewMapStringInterfaceCmd(ctx, "hello"))
+	})
+	if err != nil || !b.role.replica.Load() {
+		return err
+	}
+	msg := b.opts.address() + " is a writable replica, whose locks exclude nobody on its primary: name the primary"
+	return &backend.ServiceError{Msg: msg, Kind: backend.ErrUnavailable, Final: true}
+}
