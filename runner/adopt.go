@@ -4,12 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/signal"
-	"time"
 
 	"golang.org/x/sys/unix"
 
-	"github.com/dlock/dlock/internal/boottime"
 	"github.com/dlock/dlock/internal/proc"
 )
 
@@ -40,150 +37,49 @@ func FindProcess(pid int) (proc.Process, error) {
 // ErrNoProcess means that Spec.Process ended before Start.
 var ErrNoProcess = errors.New("the process has ended")
 
-// watcher is the state of the goroutine that watches a process which this program did not start.
-type watcher struct {
-	*Command
-	process  handle
-	tree     processTree
-	children chan os.Signal // SIGCHLD, for the guard process
-	ended    chan struct{}  // closed when the process has ended
+// Errors of Join and TryLeave.
+var (
+	ErrEnding = errors.New("the process has ended, or is being stopped")
+	ErrInUse  = errors.New("still in use")
+)
 
-	termSent bool
-	killing  bool
-	refused  bool // a process that we may not signal was reported
-	result   Result
+// Join treats another process like Spec.Process: Wait also waits for it, and it is stopped together with Spec.Process.
+// The error is ErrEnding or ErrNoProcess.
+func (c *Command) Join(p proc.Process) error {
+	return c.ask(func(s *script) error { return s.join(p) })
 }
 
-// watch watches Spec.Process and returns when it has ended, or when Leave was called.
-func (c *Command) watch(started chan<- error) {
-	w := &watcher{
-		Command: c, children: make(chan os.Signal, 1), ended: make(chan struct{}),
-		tree: newTree(c.spec.Process, os.Getpid()),
-	}
-	err := w.start()
-	started <- err
-	if err != nil {
-		return
-	}
-	for !w.step() {
-		w.sleep()
-	}
-	if deadline, _, asked := w.limits(); asked || w.killing || reached(boottime.Now(), deadline.kill) {
-		w.tree.wakeAncestorsAtEnd() // also if the guard process was faster
-	}
-	c.result = w.result
-	c.finish()
+// Leave makes Wait return and leaves Spec.Process alone, unless it is being stopped.
+func (c *Command) Leave() { _ = c.ask((*script).leave) }
+
+// TryLeave is like Leave. It returns ErrInUse and changes nothing while a dlock that has joined still runs. It returns
+// ErrEnding if it comes too late.
+func (c *Command) TryLeave() error {
+	return c.ask(func(s *script) error {
+		s.reap()
+		for _, other := range s.joined {
+			if other.isRun {
+				return fmt.Errorf("%w by dlock run (pid %d)", ErrInUse, other.PID)
+			}
+		}
+		return s.leave()
+	})
 }
 
-// start returns when the guard process knows the process.
-func (w *watcher) start() error {
-	w.spec.Signals.Await()
-	p := w.spec.Process
-	err := w.prepareGuard(orders{parent: os.Getpid(), tree: true, pid: p.PID, start: p.Start, since: p.Start})
-	if err == nil {
-		var alive bool
-		if w.process, alive = openHandle(p); !alive {
-			err = ErrNoProcess
+// ask lets the loop call f, unless the job is ending.
+func (c *Command) ask(f func(*script) error) error {
+	answer := make(chan error, 1)
+	request := func(j job) {
+		if s, ok := j.(*script); ok && !s.stopping() {
+			answer <- f(s)
+		} else {
+			answer <- ErrEnding
 		}
-	}
-	if err != nil {
-		return err
-	}
-	signal.Notify(w.children, unix.SIGCHLD)
-	go func() {
-		defer close(w.ended)
-		for w.process.alive() {
-			awaitEnd([]handle{w.process}, -1, time.Second)
-		}
-	}()
-	return nil
-}
-
-// step does everything that is due. It returns true when everything is over.
-func (w *watcher) step() bool {
-	w.guard.reapEnded()
-	w.replaceGuard()
-	now := boottime.Now()
-	deadline, stop, asked := w.limits()
-	late := reached(now, deadline.kill)
-	if w.killing || late || asked {
-		w.tree.wakeAncestors()
-	}
-	switch {
-	case w.killing, late, reached(now, stop.kill):
-		w.killing = true
-		w.setCause(late)
-		return w.kill(now, earliest(deadline.end, stop.end))
-	case asked:
-		w.setCause(false)
-		if !w.termSent {
-			w.termSent = true
-			w.reportRefused(w.tree.terminate())
-		}
-		return len(w.tree.alive()) == 0
-	case w.left():
-		return true
 	}
 	select {
-	case <-w.ended:
-		w.result = w.process.result()
-		return true
-	default:
-		return false
-	}
-}
-
-// setCause remembers the first reason to stop the process.
-func (w *watcher) setCause(late bool) {
-	if w.result.Cause == Ended {
-		w.result = Result{Code: 128 + int(unix.SIGKILL), Cause: Stopped}
-		if late {
-			w.result.Cause = Deadline
-		}
-	}
-}
-
-// kill kills what is left. It returns true if nothing is left, or at the end of the deadline.
-func (w *watcher) kill(now, end boottime.Instant) bool {
-	left := w.tree.alive()
-	if len(left) == 0 {
-		return true
-	}
-	w.reportRefused(w.tree.kill())
-	if reached(now, end) {
-		w.result.Left = left
-		w.reportOn(left, Event{Kind: Remaining})
-		return true
-	}
-	return false
-}
-
-// reportRefused reports once which processes we may not signal.
-func (w *watcher) reportRefused(list []proc.Process) {
-	if !w.refused {
-		w.refused = w.reportOn(list, Event{Kind: NotPermitted})
-	}
-}
-
-// sleep waits until something happens. Signals are ignored: the lock ends with the process, and
-// somebody who stops a whole service signals the process as well.
-func (w *watcher) sleep() {
-	deadline, stop, asked := w.limits()
-	wait := time.Duration(unlimited)
-	if next := earliest(w.guard.replaceAt(), deadline.kill, stop.kill); !next.IsZero() {
-		wait = min(max(0, next.Sub(boottime.Now())), time.Second) // timers do not include suspend
-	}
-	ended := w.ended
-	if asked || w.killing {
-		wait, ended = lookAgain, nil
-	}
-	timer := time.NewTimer(wait)
-	defer timer.Stop()
-	select {
-	case <-w.spec.Signals.C:
-	case <-w.children:
-	case <-w.changed:
-	case <-ended:
-	case <-timer.C:
+	case c.requests <- request:
+		return <-answer
+	case <-c.done:
+		return ErrEnding
 	}
 }

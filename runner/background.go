@@ -16,81 +16,80 @@ const (
 )
 
 // isMember reports whether a descendant is in the command's process group.
-func (l *loop) isMember(p proc.Process) bool {
-	if l.sharesGroup {
+func (c *child) isMember(p proc.Process) bool {
+	if c.sharesGroup {
 		return p.PGID == unix.Getpgrp()
 	}
-	return p.PGID == l.group.id
+	return p.PGID == c.group.id
 }
 
 // belongs reports whether a descendant is a part of the command. Its jobs may have groups of their own, as timeout(1) has,
 // but only a daemon leaves the session. A nested dlock run may use our lock in any session.
-func (l *loop) belongs(p proc.Process) bool {
+func (c *child) belongs(p proc.Process) bool {
 	session, _ := unix.Getsid(0)
-	return l.isMember(p) || p.Session == session || isNested(p)
+	return c.isMember(p) || p.Session == session || isNested(p)
 }
 
 // alive returns the living processes of a scope.
-func (l *loop) alive(s scope) []proc.Process {
-	if list := l.look(s); len(list) > 0 {
+func (c *child) alive(s scope) []proc.Process {
+	if list := c.look(s); len(list) > 0 {
 		return list
 	}
 	// The list is not a snapshot: a process that was already passed may have started a new
 	// one, and ended, while the list was read. A second list finds the new process.
-	return l.look(s)
+	return c.look(s)
 }
 
-func (l *loop) look(s scope) []proc.Process {
-	list, err := l.descendants(nil)
+func (c *child) look(s scope) []proc.Process {
+	list, err := c.descendants(nil)
 	if err != nil {
-		return l.aliveWithoutList()
+		return c.aliveWithoutList()
 	}
 	if s == members {
-		list = slices.DeleteFunc(list, func(p proc.Process) bool { return !l.belongs(p) })
+		list = slices.DeleteFunc(list, func(p proc.Process) bool { return !c.belongs(p) })
 	}
-	if len(list) == 0 && l.group.exists() && l.group.hidden() {
-		return l.aliveWithoutList()
+	if len(list) == 0 && c.group.exists() && c.group.hidden() {
+		return c.aliveWithoutList()
 	}
 	return list
 }
 
 // aliveWithoutList is alive where processes cannot be listed. It returns the whole group as
 // one process, or only the command in the foreground.
-func (l *loop) aliveWithoutList() []proc.Process {
+func (c *child) aliveWithoutList() []proc.Process {
 	switch {
-	case l.group.exists() && l.group.alive():
-		return []proc.Process{{PID: -l.group.id, PGID: l.group.id}}
-	case l.sharesGroup && !l.exited:
-		return []proc.Process{{PID: l.pid}}
+	case c.group.exists() && c.group.alive():
+		return []proc.Process{{PID: -c.group.id, PGID: c.group.id}}
+	case c.sharesGroup && !c.exited:
+		return []proc.Process{{PID: c.pid}}
 	}
 	return nil
 }
 
 // checkBackground handles the processes that the command left. It returns true when there is
 // nothing to wait for.
-func (l *loop) checkBackground() bool {
-	if l.stop.scope == members {
-		if l.spec.Background == Ignore {
+func (c *child) checkBackground() bool {
+	if c.stop.scope == members {
+		if c.spec.Background == Ignore {
 			return true
 		}
-		if (l.sharesGroup || !l.group.alive()) && !l.hasChildren() {
+		if (c.sharesGroup || !c.group.alive()) && !c.hasChildren() {
 			return true // the usual end, and a cheap one
 		}
 	}
-	if !l.reaped && !reached(boottime.Now(), l.reportAt) && slices.ContainsFunc(l.background, unchanged) {
+	if !c.reaped && !reached(boottime.Now(), c.reportAt) && slices.ContainsFunc(c.background, unchanged) {
 		return false // cheaper than a search for all descendants
 	}
-	l.reaped = false
-	l.background = l.alive(l.stop.scope)
-	if len(l.background) == 0 {
-		return !l.hasOtherGuard()
+	c.reaped = false
+	c.background = c.alive(c.stop.scope)
+	if len(c.background) == 0 {
+		return !c.hasOtherGuard()
 	}
-	if l.spec.Background == Kill && l.stop.killAt.IsZero() {
-		l.reportOn(l.background, Event{Kind: StoppingBackground, Grace: l.spec.Grace})
-		l.stop.killAt = boottime.Now().Add(l.spec.Grace)
-		l.sendTerm(members)
+	if c.spec.Background == Kill && c.stop.killAt.IsZero() {
+		c.reportOn(c.background, Event{Kind: StoppingBackground, Grace: c.spec.Grace})
+		c.terminate(members, boottime.Now().Add(c.spec.Grace))
 	}
-	l.reportBackground()
+	c.reportBackground()
 	return false
 }
 
@@ -101,15 +100,15 @@ func unchanged(p proc.Process) bool {
 }
 
 // reportBackground reports from time to time which processes dlock waits for.
-func (l *loop) reportBackground() {
+func (c *child) reportBackground() {
 	now := boottime.Now()
 	switch {
-	case l.spec.Background != Wait || !l.stop.killAt.IsZero():
+	case c.spec.Background != Wait || !c.stop.killAt.IsZero():
 		return // they are being stopped
-	case l.reportAt.IsZero():
-		l.reportAt = now.Add(firstReport)
-	case reached(now, l.reportAt):
-		l.reportOn(l.background, Event{Kind: WaitingForBackground})
-		l.reportAt = now.Add(nextReport)
+	case c.reportAt.IsZero():
+		c.reportAt = now.Add(firstReport)
+	case reached(now, c.reportAt):
+		c.reportOn(c.background, Event{Kind: WaitingForBackground})
+		c.reportAt = now.Add(nextReport)
 	}
 }

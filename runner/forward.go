@@ -12,43 +12,50 @@ import (
 )
 
 // handle reacts to a signal that this process received, or passes it on.
-func (l *loop) handle(sig syscall.Signal) {
-	if l.stop.killing {
+func (c *child) handle(sig syscall.Signal) {
+	if c.stop.killing {
 		return
 	}
-	if !l.stop.killAt.IsZero() && (sig == unix.SIGINT || sig == unix.SIGTERM) {
-		l.report(Event{Kind: Killing, Signal: sig})
-		l.kill()
+	c.noteSignal(sig)
+	if !c.stop.killAt.IsZero() && (sig == unix.SIGINT || sig == unix.SIGTERM) {
+		c.kill(Event{Kind: Killing, Signal: sig})
 		return
 	}
-	if l.exited && (sig == unix.SIGINT || sig == unix.SIGQUIT || sig == unix.SIGHUP) {
+	if c.exited && (sig == unix.SIGINT || sig == unix.SIGQUIT || sig == unix.SIGHUP) {
 		sig = unix.SIGTERM // no command is left that could interpret the signal
-	} else if l.sharesGroup && sentToGroup(sig) {
+	} else if c.sharesGroup && sentToGroup(sig) {
 		if session, _ := unix.Getsid(0); sig == unix.SIGHUP && session == unix.Getpid() {
-			l.sendMembers(sig, nil) // only the session leader learns that the terminal is gone
+			c.sendMembers(sig, nil) // only the session leader learns that the terminal is gone
 		}
 		return // the command received it, too
 	}
-	if slices.Contains(endingSignals, os.Signal(sig)) && l.guard.alsoReceived(sig) {
+	if slices.Contains(endingSignals, os.Signal(sig)) && c.guard.alsoReceived(sig) {
 		if sig != unix.SIGTERM {
 			return
 		}
-		l.stop.termSent = [everything + 1]bool{true, true}
+		c.termSent = [everything + 1]bool{true, true}
 	}
 	switch sig {
 	case unix.SIGTERM:
-		l.report(Event{Kind: Stopping, Signal: sig, Grace: l.spec.Grace})
+		c.report(Event{Kind: Stopping, Signal: sig, Grace: c.spec.Grace})
 		s := everything
-		if l.exited {
+		if c.exited {
 			s = members // its daemons continue, as always after a normal end
 		}
-		l.terminate(s, boottime.Now().Add(l.spec.Grace))
+		c.terminate(s, boottime.Now().Add(c.spec.Grace))
 	case unix.SIGINT, unix.SIGQUIT, unix.SIGHUP, unix.SIGCONT, unix.SIGWINCH:
-		l.sendMembers(sig, isNested)
+		c.sendMembers(sig, isNested)
 	default:
-		if !l.exited {
-			_ = unix.Kill(l.pid, sig)
+		if !c.exited {
+			_ = unix.Kill(c.pid, sig)
 		}
+	}
+}
+
+// noteSignal notes a request to end. SIGHUP does not count, since many programs only read their settings again.
+func (c *child) noteSignal(sig syscall.Signal) {
+	if sig == unix.SIGINT || sig == unix.SIGQUIT || sig == unix.SIGTERM {
+		c.stop.terminated = true
 	}
 }
 
@@ -67,20 +74,20 @@ func sentToGroup(sig syscall.Signal) bool {
 
 // sendMembers passes a signal on to the command's group. If we share that group, it skips the
 // descendants of a process for which leave returns true.
-func (l *loop) sendMembers(sig syscall.Signal, leave func(proc.Process) bool) {
-	if l.group.exists() {
-		_ = deliver(sig, l.group)
+func (c *child) sendMembers(sig syscall.Signal, leave func(proc.Process) bool) {
+	if c.group.exists() {
+		_ = deliver(sig, c.group)
 		return
 	}
-	list, err := l.descendants(leave)
+	list, err := c.descendants(leave)
 	if err != nil {
-		list = l.aliveWithoutList()
+		list = c.aliveWithoutList()
 	}
 	var inGroup []proc.Process
 	for _, p := range list {
-		if l.isMember(p) {
+		if c.isMember(p) {
 			inGroup = append(inGroup, p)
 		}
 	}
-	l.sendTo(inGroup, sig)
+	c.sendTo(inGroup, sig)
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -14,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/dlock/dlock/internal/boottime"
+	"github.com/dlock/dlock/internal/proc"
 )
 
 // guardName is the whole command line of a guard process. It does not contain "dlock", so
@@ -237,9 +239,20 @@ func (g *Guard) tell(change func(*orders)) {
 	}
 }
 
-// send passes on the orders and the files to keep open.
+// tellKnown passes on orders.known if it has changed.
+func (g *Guard) tellKnown(list []proc.Process) {
+	slices.SortFunc(list, func(a, b proc.Process) int { return cmp.Compare(a.PID, b.PID) })
+	if known := listOf(list); known != g.orders.known { // only the caller's goroutine changes this field
+		g.tell(func(o *orders) { o.known = known })
+	}
+}
+
+// send passes on the orders, our standard error if the command shares it, and the files to keep open.
 func (g *Guard) send() error {
 	var fds []int
+	if !g.orders.tree {
+		fds = append(fds, unix.Stderr)
+	}
 	for _, f := range g.keepOpen {
 		fds = append(fds, int(f.Fd()))
 	}

@@ -142,14 +142,14 @@ func TestGuardIgnoresSignalsAndHasNothingOfOurs(t *testing.T) {
 	eventually(t, "the guard's end", func() bool { return !unchanged(guard) })
 }
 
-// guardHasOnly reports whether the guard process has only its connection and the file to keep
+// guardHasOnly reports whether the guard process has only its connection, standard error and the file to keep
 // open.
 func guardHasOnly(pid int, keep string) bool {
 	files := descriptors(pid)
 	for fd, target := range files {
 		switch {
 		case len(fd) == 1 && fd <= "2" && strings.HasPrefix(target, "socket:"):
-		case target == keep:
+		case target == keep, target == descriptors(os.Getpid())["2"]:
 		case strings.HasPrefix(target, "anon_inode:"), strings.HasPrefix(target, "/sys/"): // the Go runtime's own
 		default:
 			return false

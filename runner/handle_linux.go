@@ -5,6 +5,7 @@ import (
 	"os"
 	"path"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -31,7 +32,8 @@ func openHandle(p proc.Process) (handle, bool) {
 	h := handle{p, fd}
 	now, err := proc.Get(p.PID)
 	if errors.Is(err, errors.ErrUnsupported) {
-		return h, true // without /proc there is only the number
+		now, err = p, nil // without /proc there is only the number
+		now.Zombie = fd < 0 && errors.Is(unix.Kill(p.PID, 0), unix.ESRCH)
 	}
 	if err != nil || now.Start != p.Start || now.Zombie {
 		h.release()
@@ -56,11 +58,15 @@ func (h handle) signal(sig syscall.Signal) error {
 // reapLimit is how long result waits until the parent has collected the process.
 const reapLimit = 100 * time.Millisecond
 
-// result returns how a process ended that is not our child. Linux tells it since version 6.15, and only
-// after the parent of the process knows.
+// result returns how a process ended that is not our child. Once its parent has reaped it, only Linux 6.15 and later
+// know that.
 func (h handle) result() Result {
-	fds := []unix.PollFd{{Fd: int32(h.pidfd)}} // POLLHUP
-	poll(fds, reapLimit)
+	if status, known := h.ZombieStatus(); known {
+		return resultOf(status)
+	}
+	if _, err := proc.Get(h.PID); err == nil {
+		poll([]unix.PollFd{{Fd: int32(h.pidfd)}}, reapLimit) // POLLHUP
+	}
 	info := unix.PidfdInfo{Mask: unix.PIDFD_INFO_EXIT}
 	if unix.IoctlPidfdInfo(h.pidfd, &info) != nil || info.Mask&unix.PIDFD_INFO_EXIT == 0 {
 		return Result{CodeUnknown: true}
@@ -112,8 +118,10 @@ func (g group) signal(sig syscall.Signal) error {
 // may have been upgraded since this process started.
 func sameProgram(pid int) bool {
 	theirs := programName(pid)
-	return theirs != "" && theirs == programName(os.Getpid())
+	return theirs != "" && theirs == ownName()
 }
+
+var ownName = sync.OnceValue(func() string { return programName(os.Getpid()) })
 
 // programName returns the name of the file that a process executes, or nothing if it is
 // hidden.

@@ -14,25 +14,37 @@ import (
 	"github.com/dlock/dlock/internal/proc"
 )
 
-// loop is the state of the goroutine that runs the command. Only this goroutine starts, reaps
+// job is what the loop watches: a command that it starts (child), or an existing process (script). A job finds its
+// processes and signals them. The loop decides when.
+type job interface {
+	// start returns when the job runs and the guard process knows it.
+	start() error
+	// reap notes which processes have ended, including the guard process.
+	reap()
+	// handle reacts to a signal that this process has received.
+	handle(syscall.Signal)
+	// over reports whether nothing is left to wait for. It is not called after sendKill.
+	over() bool
+	// sendTerm sends SIGTERM to the processes of a scope, unless it has done so before.
+	sendTerm(scope)
+	// sendKill is one round of killing. It returns the processes that were still alive, and whether the job is over.
+	sendKill() (left []proc.Process, over bool)
+	// pause returns the longest time between two steps.
+	pause() time.Duration
+	// outcome is called once, at the end. The loop adds why the job was stopped.
+	outcome() Result
+}
+
+// loop is the state of the goroutine that watches a job. Only this goroutine starts, reaps
 // and kills processes. Other goroutines only set deadlines.
 type loop struct {
 	*Command
+	job      job
 	children chan os.Signal // SIGCHLD
 
-	exited bool
-	status unix.WaitStatus
-	reaped bool // a child has ended since the last search for background processes
-
-	stop  stopping
-	maxAt boottime.Instant // the end of MaxRun; zero: none, or handled
-
-	earlierChildren map[int]bool     // children that do not belong to the command
-	background      []proc.Process   // processes that the command left, as last seen
-	reportAt        boottime.Instant // when to report them next
-
-	backoff time.Duration // between two rounds of killing
-	refused map[int]bool  // processes that we may not signal, reported already
+	stop    stopping
+	maxAt   boottime.Instant // the end of MaxRun; zero: none, or handled
+	refused map[int]bool     // processes that we may not signal, reported already
 }
 
 // run starts the command and returns when it is over.
@@ -40,17 +52,27 @@ func (c *Command) run(started chan<- error) {
 	runtime.LockOSThread() // for hasChildren
 	defer runtime.UnlockOSThread()
 	l := &loop{Command: c, children: make(chan os.Signal, 1), refused: map[int]bool{}}
-	becomeSubreaper()
-	err := l.start()
+	if c.spec.Process.PID != 0 {
+		l.job = &script{loop: l}
+	} else {
+		l.job = &child{loop: l, earlierChildren: c.guard.earlierChildren}
+	}
+	c.spec.Signals.Await() // a signal that ended this process now would delay the release
+	err := l.job.start()
 	started <- err
 	if err != nil {
 		return
+	}
+	if c.spec.MaxRun > 0 {
+		l.maxAt = boottime.Now().Add(c.spec.MaxRun)
 	}
 	signal.Notify(l.children, unix.SIGCHLD) // the first step finds children that ended before
 	for !l.step() {
 		l.sleep()
 	}
-	c.result = l.outcome()
+	close(c.done)
+	c.result = l.job.outcome()
+	c.result.Cause, c.result.Left, c.result.Terminated = l.stop.cause, l.stop.left, l.stop.terminated
 	c.finish()
 }
 
@@ -60,32 +82,6 @@ func (c *Command) finish() {
 		c.guard.dismiss()
 	}
 	close(c.events)
-}
-
-// start starts the command. Everything that is needed to stop the command exists before.
-func (l *loop) start() error {
-	l.earlierChildren = l.guard.earlierChildren
-	l.spec.Signals.Await() // a signal that ended this process now would delay the release
-	if err := l.prepareGuard(orders{parent: os.Getpid(), group: !l.sharesGroup, mark: l.spec.Mark}); err != nil {
-		return err
-	}
-	pid, err := 0, ErrLate
-	if !reached(boottime.Now(), l.deadline.kill) { // else this process was stopped for too long
-		pid, err = startCommand(l.spec, l.guard.inherited, &syscall.SysProcAttr{Setpgid: !l.sharesGroup})
-	}
-	if err != nil {
-		return err
-	}
-	l.pid = pid
-	if !l.sharesGroup {
-		l.group = openGroup(pid)
-	}
-	leader, _ := proc.Get(pid)
-	l.guard.tell(func(o *orders) { o.pid, o.start = pid, leader.Start })
-	if l.spec.MaxRun > 0 {
-		l.maxAt = boottime.Now().Add(l.spec.MaxRun)
-	}
-	return nil
 }
 
 // guardRestarts is how often a guard process that was killed before the start of the command is replaced.
@@ -115,7 +111,7 @@ func (c *Command) commandGuard(o orders) error {
 	if o.since == 0 {
 		o.since = ticks(boottime.Now())
 	}
-	o.kill = c.deadline.kill
+	o.limits = c.deadline
 	return c.guard.command(o, c.spec.KeepOpen)
 }
 
@@ -123,16 +119,13 @@ func (c *Command) commandGuard(o orders) error {
 // anything else. It returns true when everything is over.
 func (l *loop) step() bool {
 	l.lookAtClock()
-	l.reap()
+	l.job.reap()
 	l.lookAtClock() // this process may have been stopped, and the guard may have killed
 	l.replaceGuard()
-	switch {
-	case l.stop.killing:
+	if l.stop.killing {
 		return l.killRound()
-	case l.exited:
-		return l.checkBackground()
 	}
-	return false
+	return l.job.over()
 }
 
 // sleep waits until something happens.
@@ -142,31 +135,13 @@ func (l *loop) sleep() {
 	select {
 	case sig := <-l.spec.Signals.C:
 		l.lookAtClock()
-		l.handle(sig.(syscall.Signal))
+		l.job.handle(sig.(syscall.Signal))
+	case request := <-l.requests:
+		l.lookAtClock()
+		request(l.job)
 	case <-l.children:
 	case <-l.changed:
 	case <-timer.C:
-	}
-}
-
-// reap collects every child that has ended: the command, the guard process, and adopted
-// orphans.
-func (l *loop) reap() {
-	for {
-		var status unix.WaitStatus
-		pid, err := unix.Wait4(-1, &status, unix.WNOHANG, nil)
-		if err == unix.EINTR {
-			continue
-		}
-		if pid <= 0 {
-			return
-		}
-		l.reaped = true
-		delete(l.earlierChildren, pid) // a process of the command may get this number
-		if pid == l.pid && !l.exited { // an orphan may have the same number later
-			l.exited, l.status = true, status
-		}
-		l.guard.reaped(pid)
 	}
 }
 
@@ -179,20 +154,6 @@ func (c *Command) replaceGuard() {
 	}
 }
 
-// outcome returns the result of the command.
-func (l *loop) outcome() Result {
-	r := Result{Code: 128 + int(unix.SIGKILL)} // it was sent
-	if l.exited {
-		r = resultOf(l.status)
-	}
-	r.Cause, r.Left = l.stop.cause, l.stop.left
-	r.Terminated = l.stop.scope == everything
-	if l.sharesGroup && r.Cause == Ended && (r.Signal == unix.SIGINT || r.Signal == unix.SIGQUIT) {
-		r.DieBy = r.Signal
-	}
-	return r
-}
-
 // resultOf returns the part of a result that the kernel knows.
 func resultOf(status unix.WaitStatus) Result {
 	if status.Signaled() {
@@ -201,32 +162,19 @@ func resultOf(status unix.WaitStatus) Result {
 	return Result{Code: status.ExitStatus()}
 }
 
-const unlimited = 1<<63 - 1
-
-// sleepTime returns how long the loop may sleep if nothing happens. Go's timers do not include
-// suspend, so the loop checks the clock every second while it has a deadline.
+// sleepTime returns how long the loop may sleep if nothing happens.
 func (l *loop) sleepTime() time.Duration {
-	deadline, stop, asked := l.limits()
-	next := l.guard.replaceAt()
+	wait, next := l.job.pause(), l.guard.replaceAt()
 	if l.stop.killing {
-		next = earliest(next, deadline.end, stop.end)
+		wait, next = min(wait, l.stop.backoff), earliest(next, l.end())
 	} else {
-		next = earliest(next, deadline.kill, l.stop.killAt, l.maxAt)
-		if asked {
-			next = earliest(next, stop.kill)
-		}
+		deadline, stop, _ := l.limits()
+		next = earliest(next, deadline.kill, stop.kill, l.stop.killAt, l.maxAt)
 	}
-	wait := time.Duration(unlimited)
-	if !next.IsZero() {
-		wait = min(max(0, next.Sub(boottime.Now())), time.Second)
+	if next.IsZero() {
+		return wait
 	}
-	switch {
-	case l.stop.killing:
-		wait = min(wait, l.backoff)
-	case l.exited:
-		wait = min(wait, time.Second) // the kernel does not report the end of processes that are not our children
-	}
-	return wait
+	return min(wait, max(0, next.Sub(boottime.Now())))
 }
 
 // poll waits until one of the descriptors is ready. A negative time-out means no limit.

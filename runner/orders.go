@@ -3,40 +3,66 @@ package runner
 import (
 	"bytes"
 	"fmt"
+	"strings"
 	"syscall"
 	"time"
 
 	"github.com/dlock/dlock/internal/boottime"
+	"github.com/dlock/dlock/internal/proc"
 )
 
 // orders are what the guard process must know. Each message to it is one line with all of
 // them, which replaces what it knew before.
 type orders struct {
-	parent int              // the process that gives them; it may have ended when they are read
-	group  bool             // the command leads a process group
-	tree   bool             // the parent did not start the command
-	pid    int              // the command's, 0 before it was started
-	start  uint64           // of the command, as in proc.Process
-	since  uint64           // no process of the command started earlier
-	kill   boottime.Instant // when to kill even if the parent lives; zero: never
+	parent int    // the process that gives them; it may have ended when they are read
+	group  bool   // the command leads a process group
+	tree   bool   // the parent did not start the command
+	pid    int    // the command's, 0 before it was started
+	start  uint64 // of the command, as in proc.Process
+	since  uint64 // no process of the command started earlier
+	limits        // when to kill even if the parent lives
 	mark   string
+	tag    proc.Tag
+	known  processList // further processes of the command, which may have neither the mark nor the tag
 }
 
-const ordersFormat = "%d %t %t %d %d %d %d %q"
+const ordersFormat = "%d %t %t %d %d %d %d %d %q %d %q"
+
+// processList is a list of processes, as pairs of PID and start.
+type processList string
+
+// mostKnown keeps a message far smaller than the buffer of the socket.
+const mostKnown = 256
+
+func listOf(processes []proc.Process) processList {
+	var text []byte
+	for _, p := range processes[:min(len(processes), mostKnown)] {
+		text = fmt.Appendf(text, "%d:%d ", p.PID, p.Start)
+	}
+	return processList(text)
+}
+
+func (l processList) processes() (list []proc.Process) {
+	for pair := range strings.FieldsSeq(string(l)) {
+		var p proc.Process
+		if _, err := fmt.Sscanf(pair, "%d:%d", &p.PID, &p.Start); err == nil {
+			list = append(list, p)
+		}
+	}
+	return list
+}
 
 // ticks converts a moment to the unit of proc.Process.Start: all Linux ports of Go have 100
 // ticks a second there.
 func ticks(i boottime.Instant) uint64 { return uint64(i) / uint64(time.Second/100) }
 
 func (o orders) line() []byte {
-	return fmt.Appendf(nil, ordersFormat+"\n", o.parent, o.group, o.tree, o.pid, o.start, o.since, int64(o.kill), o.mark)
+	return fmt.Appendf(nil, ordersFormat+"\n", o.parent, o.group, o.tree, o.pid, o.start, o.since, int64(o.kill), int64(o.end), o.mark, o.tag, o.known)
 }
 
 func parseOrders(line string) (orders, error) {
 	var o orders
-	var kill int64
-	_, err := fmt.Sscanf(line, ordersFormat, &o.parent, &o.group, &o.tree, &o.pid, &o.start, &o.since, &kill, &o.mark)
-	o.kill = boottime.Instant(kill)
+	_, err := fmt.Sscanf(line, ordersFormat, &o.parent, &o.group, &o.tree, &o.pid, &o.start, &o.since, &o.kill, &o.end, &o.mark, &o.tag, &o.known)
 	return o, err
 }
 

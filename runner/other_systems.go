@@ -44,19 +44,19 @@ func avoidOOMKiller() {}
 func runFirst() { _ = unix.Setpriority(unix.PRIO_PGRP, 0, -20) }
 
 // descendants fails because this system cannot list processes.
-func (l *loop) descendants(func(proc.Process) bool) ([]proc.Process, error) {
+func (c *child) descendants(func(proc.Process) bool) ([]proc.Process, error) {
 	return nil, errors.ErrUnsupported
 }
 
 func ownChildren() map[int]bool { return nil }
 
-func (l *loop) hasChildren() bool { return false }
+func (c *child) hasChildren() bool { return false }
 
-func (l *loop) hasOtherGuard() bool { return false }
+func (c *child) hasOtherGuard() bool { return false }
 
 func isNested(proc.Process) bool { return false }
 
-func (w *guardProcess) targets(search) []proc.Process { return w.known() }
+func carries(proc.Process, string) bool { return false }
 
 func living(list []proc.Process) []proc.Process { return list }
 

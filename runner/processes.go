@@ -38,11 +38,11 @@ func mark(set map[int]bool, list []proc.Process) {
 	}
 }
 
-// alive reports whether the process has not ended.
-func (h handle) alive() bool {
-	again, alive := openHandle(h.Process)
+// lives reports whether a process has not ended.
+func lives(p proc.Process) bool {
+	h, alive := openHandle(p)
 	if alive {
-		again.release()
+		h.release()
 	}
 	return alive
 }

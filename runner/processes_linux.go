@@ -3,7 +3,6 @@ package runner
 import (
 	"bytes"
 	"errors"
-	"maps"
 	"os"
 	"slices"
 	"strconv"
@@ -18,8 +17,11 @@ func procDir(pid int) string { return "/proc/" + strconv.Itoa(pid) }
 // isGuard reports whether a process is the guard process of any dlock run. Guard processes are
 // never killed: they end when their work is done.
 func isGuard(p proc.Process) bool {
+	if !sameProgram(p.PID) { // first, since reading a command line waits for a process that is busy with its memory
+		return false
+	}
 	args, err := os.ReadFile(procDir(p.PID) + "/cmdline")
-	return err == nil && string(args) == guardName+"\x00" && sameProgram(p.PID)
+	return err == nil && string(args) == guardName+"\x00"
 }
 
 // isNested reports whether a process is another dlock run. That run passes SIGTERM on to its
@@ -51,7 +53,7 @@ func ownChildren() map[int]bool {
 
 // hasChildren reports whether there are children that belong to the command. It does not search
 // for their descendants, and may return true by mistake.
-func (l *loop) hasChildren() bool {
+func (c *child) hasChildren() bool {
 	// The kernel lists children by thread. This thread started the command, and the first
 	// thread of the process adopts orphans.
 	for _, thread := range []int{os.Getpid(), unix.Gettid()} {
@@ -60,7 +62,7 @@ func (l *loop) hasChildren() bool {
 			return true // the kernel was built without this
 		}
 		for _, pid := range children {
-			if !l.guard.is(pid) && !l.earlierChildren[pid] {
+			if !c.guard.is(pid) && !c.earlierChildren[pid] {
 				return true
 			}
 		}
@@ -70,25 +72,25 @@ func (l *loop) hasChildren() bool {
 
 // hasOtherGuard reports whether we have adopted the guard process of a nested dlock run that was killed. It still kills
 // what is left of that run.
-func (l *loop) hasOtherGuard() bool {
-	if !l.hasChildren() {
+func (c *child) hasOtherGuard() bool {
+	if !c.hasChildren() {
 		return false // the usual case, and a cheap one
 	}
 	list, _ := proc.Family(os.Getpid())
 	return slices.ContainsFunc(list, func(p proc.Process) bool {
-		return p.PPID == os.Getpid() && !p.Zombie && !l.guard.is(p.PID) && !l.earlierChildren[p.PID] && isGuard(p)
+		return p.PPID == os.Getpid() && !p.Zombie && !c.guard.is(p.PID) && !c.earlierChildren[p.PID] && isGuard(p)
 	})
 }
 
 // descendants returns our living descendants, without guard processes and earlier children.
 // Because this process is a subreaper, they include processes whose parents have ended. It
 // skips the descendants of a process for which leave returns true, but not the process.
-func (l *loop) descendants(leave func(proc.Process) bool) ([]proc.Process, error) {
+func (c *child) descendants(leave func(proc.Process) bool) ([]proc.Process, error) {
 	list, err := proc.Family(os.Getpid())
 	if err != nil {
 		return nil, err
 	}
-	list = slices.DeleteFunc(list, func(p proc.Process) bool { return l.earlierChildren[p.PID] })
+	list = slices.DeleteFunc(list, func(p proc.Process) bool { return c.earlierChildren[p.PID] })
 	return living(proc.Descendants(list, os.Getpid(), leave)), nil
 }
 
@@ -101,57 +103,4 @@ func living(list []proc.Process) []proc.Process {
 		}
 	}
 	return alive
-}
-
-// targets returns the processes that the guard must kill, with their descendants. If the parent is alive but late,
-// those are its descendants. If it has ended, they are the command and its group. Every process with the mark is a
-// target too, if the search finds it. After the end of the parent, targets stops them all with SIGSTOP: once a process
-// was killed, nobody can tell which ones it had started.
-func (w *guardProcess) targets(find search) []proc.Process {
-	list, err := find()
-	if err != nil {
-		return w.known()
-	}
-	list = slices.DeleteFunc(list, func(p proc.Process) bool {
-		return p.Start < w.orders.since && (w.orphan || p.PID != w.orders.parent)
-	})
-	groupAlive := w.group.exists() && w.group.alive()
-	self, _ := proc.Get(os.Getpid())
-	w.loading = slices.DeleteFunc(slices.Clone(list), func(p proc.Process) bool {
-		return !p.Executing || p.Zombie || self.Executing // gVisor shows all processes like this
-	})
-	wanted := map[int]proc.Process{}
-	add := func(list ...proc.Process) {
-		for _, p := range living(list) {
-			wanted[p.PID] = p
-		}
-	}
-	for _, p := range list {
-		_, found := wanted[p.PID]
-		switch {
-		case found || p.PID == os.Getpid():
-			continue
-		case p.PID == w.orders.parent && !w.orphan:
-		case groupAlive && p.PGID == w.group.id,
-			p.PID == w.orders.pid && p.Start == w.orders.start,
-			!p.Zombie && carries(p, w.orders.mark):
-			add(p)
-		default:
-			continue
-		}
-		add(proc.Descendants(list, p.PID, nil)...)
-	}
-	stopped := w.stopped && groupAlive && len(w.tree.members) == 0 // so none could start a process since then
-	for _, p := range wanted {
-		stopped = stopped && p.PGID == w.group.id
-	}
-	if !w.orphan || stopped {
-		return slices.Collect(maps.Values(wanted))
-	}
-	maps.Copy(wanted, w.tree.members) // found before; their parents may be dead by now
-	if w.tree.members = wanted; len(wanted) == 0 {
-		return nil
-	}
-	members, _ := w.tree.freeze()
-	return members
 }

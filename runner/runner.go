@@ -24,11 +24,11 @@ type Spec struct {
 	Env  []string
 
 	// Process is watched in place of a command, if it is set. FindProcess returns it. It has to end
-	// with its descendants when the deadline comes, but nothing else waits for these.
+	// with its descendants when the deadline comes, but Wait waits for these only if it was killed.
 	Process proc.Process
 
-	// Mark is a word in Env that no other run uses. The guard finds the command's processes by
-	// it after this process was killed.
+	// Mark is a word in Env that no other run uses. After this process was killed, the guard finds
+	// those of the command's orphans by it that have lost their proc.Tag.
 	Mark string
 	// KeepOpen are files that the guard process keeps open until it ends, so that the kernel
 	// keeps a lock on them as long as the command lives.
@@ -98,19 +98,24 @@ type Command struct {
 	// background, the command has a group of its own, which is easier to kill. So it cannot use the terminal after fg.
 	sharesGroup bool
 
-	events chan Event // closed when result is valid
-	result Result
+	requests chan func(job) // the loop calls them
+	done     chan struct{}  // closed when the loop has ended
+	events   chan Event     // closed when result is valid
+	result   Result
 
 	mu        sync.Mutex
 	deadline  limits // from SetDeadline
 	stopAsked bool   // Stop was called
 	stopAt    limits // from Stop
-	leaving   bool   // Leave was called
 	changed   chan struct{}
 }
 
 // limits are the two moments of a deadline. Zero means never.
 type limits struct{ kill, end boottime.Instant }
+
+func (l limits) orEarlier(o limits) limits {
+	return limits{earliest(l.kill, o.kill), earliest(l.end, o.end)}
+}
 
 // ErrLate means that the deadline came before the command was started.
 var ErrLate = errors.New("the deadline came before the command could start")
@@ -128,15 +133,13 @@ func Start(spec Spec) (*Command, error) {
 		guard:       spec.Guard,
 		sharesGroup: InForeground(),
 		events:      make(chan Event, 64),
+		requests:    make(chan func(job)),
+		done:        make(chan struct{}),
 		deadline:    limits{spec.Kill, spec.End},
 		changed:     make(chan struct{}, 1),
 	}
 	started := make(chan error)
-	if spec.Process.PID != 0 {
-		go c.watch(started)
-	} else {
-		go c.run(started)
-	}
+	go c.run(started)
 	if err := <-started; err != nil {
 		c.guard.dismiss()
 		return nil, err
@@ -155,14 +158,14 @@ func (c *Command) SetDeadline(kill, end boottime.Instant) {
 	// earlier than ours, or the guard would kill while we believe that there is time.
 	later := kill.IsZero() || !old.IsZero() && kill > old
 	if later {
-		c.tellGuard(kill)
+		c.tellGuard(limits{kill, end})
 	}
 	if reached(boottime.Now(), old) {
 		return // the guard may have killed already
 	}
 	c.deadline = limits{kill, end}
 	if !later {
-		c.tellGuard(kill)
+		c.tellGuard(limits{kill, end})
 	}
 	c.wake()
 }
@@ -178,28 +181,14 @@ func (c *Command) Stop(kill, end boottime.Instant) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.stopAsked = true
-	c.stopAt = limits{earliest(c.stopAt.kill, kill), earliest(c.stopAt.end, end)}
-	c.tellGuard(c.deadline.kill)
+	c.stopAt = c.stopAt.orEarlier(limits{kill, end})
+	c.tellGuard(c.deadline)
 	c.wake()
-}
-
-// Leave makes Wait return and leaves Spec.Process alone.
-func (c *Command) Leave() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.leaving = true
-	c.wake()
-}
-
-func (c *Command) left() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.leaving
 }
 
 // tellGuard passes on the deadline, or the earlier moment of Stop. The caller holds c.mu.
-func (c *Command) tellGuard(deadline boottime.Instant) {
-	c.guard.tell(func(o *orders) { o.kill = earliest(deadline, c.stopAt.kill) })
+func (c *Command) tellGuard(deadline limits) {
+	c.guard.tell(func(o *orders) { o.limits = deadline.orEarlier(c.stopAt) })
 }
 
 // wake makes the loop check the limits.

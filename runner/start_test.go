@@ -15,8 +15,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// script writes an executable file.
-func script(t *testing.T, content string, mode os.FileMode) string {
+// writeScript writes an executable file.
+func writeScript(t *testing.T, content string, mode os.FileMode) string {
 	t.Helper()
 	dir := t.TempDir()
 	path := filepath.Join(dir, "script")
@@ -28,8 +28,8 @@ func script(t *testing.T, content string, mode os.FileMode) string {
 
 func TestFind(t *testing.T) {
 	dir := t.TempDir()
-	plain := script(t, "x", 0o644)
-	program := script(t, "#!/bin/sh\n", 0o755)
+	plain := writeScript(t, "x", 0o644)
+	program := writeScript(t, "#!/bin/sh\n", 0o755)
 	if err := os.Mkdir(filepath.Join(dir, "folder"), 0o755); err != nil {
 		t.Fatal(err)
 	}
@@ -62,7 +62,7 @@ func TestFind(t *testing.T) {
 }
 
 func TestFindLooksIntoTheWorkingDirectory(t *testing.T) {
-	t.Chdir(filepath.Dir(script(t, "#!/bin/sh\n", 0o755)))
+	t.Chdir(filepath.Dir(writeScript(t, "#!/bin/sh\n", 0o755)))
 	t.Setenv("PATH", "/nonexistent:")
 	if path, err := Find("script"); path != "./script" || err != nil {
 		t.Errorf("Find = %q, %v", path, err)
@@ -70,7 +70,7 @@ func TestFindLooksIntoTheWorkingDirectory(t *testing.T) {
 }
 
 func TestScriptWithoutInterpreterIsRunByTheShell(t *testing.T) {
-	r := newRun(t, "", script(t, "echo \"$# $1\"\nexit 8\n", 0o755), "a b", "c")
+	r := newRun(t, "", writeScript(t, "echo \"$# $1\"\nexit 8\n", 0o755), "a b", "c")
 	r.launch()
 	if got := r.finish(); got.Code != 8 {
 		t.Errorf("result %+v, want 8", got)
@@ -91,7 +91,7 @@ func TestWhatCannotBeExecuted(t *testing.T) {
 		{"#! /bin/sh\r\n", `"/bin/sh\r" is missing`},
 	}
 	for _, test := range tests {
-		r := newRun(t, "", script(t, test.content, 0o755))
+		r := newRun(t, "", writeScript(t, test.content, 0o755))
 		r.launch()
 		r.ended()
 		if got := r.ProcessState.ExitCode(); got != 126 {
@@ -170,7 +170,7 @@ func TestDieEndsTheProcessByTheSignal(t *testing.T) {
 }
 
 func TestOrders(t *testing.T) {
-	for _, o := range []orders{{}, {parent: 7, group: true, pid: 12, start: 99, since: 98, kill: 1 << 60, mark: "a-b c\nd"}} {
+	for _, o := range []orders{{}, {parent: 7, group: true, pid: 12, start: 99, since: 98, limits: limits{1 << 60, 1 << 61}, mark: "a-b c\nd", tag: 1 << 62, known: "3:4 5:6 "}} {
 		if got, err := parseOrders(strings.TrimSuffix(string(o.line()), "\n")); err != nil || got != o {
 			t.Errorf("parseOrders = %+v, %v; want %+v", got, err, o)
 		}

@@ -1,6 +1,8 @@
 package runner
 
 import (
+	"cmp"
+	"slices"
 	"syscall"
 	"time"
 
@@ -18,17 +20,20 @@ const (
 	everything              // all descendants of the command
 )
 
-// stopping is the progress of stopping the command.
+// stopping is the progress of stopping a job: it runs, then it was sent SIGTERM (terminate), then SIGKILL (kill). A deadline
+// skips the second state.
 type stopping struct {
-	cause Cause
-	asked bool // the call of Stop was handled
+	cause      Cause
+	terminated bool  // as in Result
+	scope      scope // which processes must end before Wait returns. SIGKILL kills them
 
-	scope   scope            // which processes must end before Wait returns. SIGKILL kills them
-	killAt  boottime.Instant // when SIGKILL follows; zero: no stop is under way
-	killing bool             // SIGKILL was sent
+	termAt boottime.Instant // when SIGTERM was sent first
+	killAt boottime.Instant // when SIGKILL follows; zero: no stop is under way
 
-	termSent [everything + 1]bool // which scopes received SIGTERM already
-	left     []proc.Process       // alive at the end of the deadline
+	killing bool
+	killer  killer
+	backoff time.Duration  // between two rounds of killing
+	left    []proc.Process // alive at the end of the deadline
 }
 
 // limits returns the deadline and the limits of Stop.
@@ -38,46 +43,41 @@ func (c *Command) limits() (deadline, stop limits, asked bool) {
 	return c.deadline, c.stopAt, c.stopAsked
 }
 
+// end returns when Wait gives up, or zero.
+func (c *Command) end() boottime.Instant {
+	deadline, stop, _ := c.limits()
+	return earliest(deadline.end, stop.end)
+}
+
 // lookAtClock does everything that is due.
 func (l *loop) lookAtClock() {
-	if l.stop.killing {
-		return
-	}
 	now := boottime.Now()
 	deadline, stop, asked := l.limits()
 	if reached(now, deadline.kill) {
-		l.setCause(Deadline)
-		l.stop.scope = everything
-		l.report(Event{Kind: Killed})
-		l.kill()
-		return
+		l.stopAll(Deadline, deadline.kill)
+	} else if asked {
+		l.stopAll(Stopped, stop.kill)
 	}
-	if asked {
-		l.setCause(Stopped)
-		l.stop.killAt = earliest(l.stop.killAt, stop.kill)
-		l.stop.scope = everything
-	}
-	if reached(now, l.stop.killAt) {
-		l.report(Event{Kind: Killed})
-		l.kill()
-		return
-	}
-	if asked && !l.stop.asked {
-		l.stop.asked = true
+	switch {
+	case l.stop.killing:
+	case reached(now, l.stop.killAt):
+		l.kill(Event{Kind: Killed, Grace: now.Sub(cmp.Or(l.stop.termAt, now))})
+	case asked:
 		l.terminate(everything, stop.kill)
-	}
-	if reached(now, l.maxAt) {
 		l.maxAt = 0
-		l.setCause(MaxRun)
+	case reached(now, l.maxAt):
+		l.maxAt = 0
+		l.stopAll(MaxRun, now.Add(l.spec.Grace))
 		l.report(Event{Kind: Stopping, Grace: l.spec.Grace})
-		l.terminate(everything, now.Add(l.spec.Grace))
+		l.terminate(everything, l.stop.killAt)
 	}
 }
 
-// setCause remembers the first reason to stop the command.
-func (l *loop) setCause(cause Cause) {
-	if l.stop.cause == Ended {
-		l.stop.cause = cause
+// stopAll schedules SIGKILL for all processes. It remembers the first cause that came before SIGKILL.
+func (l *loop) stopAll(cause Cause, killAt boottime.Instant) {
+	l.stop.scope, l.stop.killAt = everything, earliest(l.stop.killAt, killAt)
+	if l.stop.cause == Ended && !l.stop.killing {
+		l.stop.cause, l.stop.terminated = cause, true
 	}
 }
 
@@ -85,59 +85,46 @@ func (l *loop) setCause(cause Cause) {
 func (l *loop) terminate(s scope, killAt boottime.Instant) {
 	l.stop.scope = max(l.stop.scope, s)
 	l.stop.killAt = earliest(l.stop.killAt, killAt)
-	l.sendTerm(s)
+	l.stop.termAt = cmp.Or(l.stop.termAt, boottime.Now())
+	l.job.sendTerm(s)
 }
 
-// sendTerm sends SIGTERM once to each process. A nested dlock run passes it on to its own
-// command.
-func (l *loop) sendTerm(s scope) {
-	first := !l.stop.termSent[members]
-	outside := s == everything && !l.stop.termSent[everything]
-	l.stop.termSent[members], l.stop.termSent[s] = true, true
-	if first && l.group.exists() {
-		_ = deliver(unix.SIGTERM, l.group) // to all members at the same moment
-	}
-	if !first && !outside {
-		return
-	}
-	list, err := l.descendants(isNested)
-	if err != nil && l.sharesGroup && first && !l.exited {
-		_ = unix.Kill(l.pid, unix.SIGTERM)
-	}
-	for _, p := range list {
-		switch {
-		case l.group.exists() && l.isMember(p): // received it above
-		case l.belongs(p) && first, !l.belongs(p) && outside:
-			l.sendTo([]proc.Process{p}, unix.SIGTERM)
-		}
-	}
-}
-
-// kill sends SIGKILL. step repeats it until nothing is left.
-func (l *loop) kill() {
+// kill reports why SIGKILL is sent, and sends it. step repeats that until nothing is left.
+func (l *loop) kill(why Event) {
+	l.report(why)
 	l.stop.killing = true
-	l.backoff = 10 * time.Millisecond
-	if l.group.exists() {
-		_ = l.group.signal(unix.SIGKILL) // before the slower search
-	}
+	l.job.sendKill()
 }
 
 // killRound kills what is left. It returns true if nothing is left, or at the end of the
 // deadline.
 func (l *loop) killRound() bool {
-	left := l.alive(l.stop.scope)
-	if len(left) == 0 && l.exited {
+	left, over := l.job.sendKill()
+	if over {
 		return true
 	}
-	l.sendTo(left, unix.SIGKILL)
-	deadline, stop, _ := l.limits()
-	if reached(boottime.Now(), earliest(deadline.end, stop.end)) {
+	if reached(boottime.Now(), l.end()) {
 		l.stop.left = left
 		l.reportOn(left, Event{Kind: Remaining})
 		return true
 	}
-	l.backoff = min(2*l.backoff, time.Second)
+	l.stop.backoff = min(max(2*l.stop.backoff, lookAgain), time.Second)
+	if l.stop.killer.spared {
+		l.stop.backoff = lookAgain
+	}
 	return false
+}
+
+// killAll kills the processes that a job has found.
+func (l *loop) killAll(list []proc.Process) {
+	l.reportRefused(l.stop.killer.kill(list, l.group, l.end()))
+}
+
+// reportRefused reports each process once that we may not signal.
+func (l *loop) reportRefused(list []proc.Process) {
+	list = slices.DeleteFunc(list, func(p proc.Process) bool { return l.refused[p.PID] })
+	mark(l.refused, list)
+	l.reportOn(list, Event{Kind: NotPermitted})
 }
 
 // sendTo signals processes, and reports each process once that we may not signal.
@@ -148,11 +135,10 @@ func (l *loop) sendTo(list []proc.Process, sig syscall.Signal) {
 		if !ok {
 			continue
 		}
-		if deliver(sig, h) == unix.EPERM && !l.refused[p.PID] {
-			l.refused[p.PID] = true
+		if deliver(sig, h) == unix.EPERM {
 			refused = append(refused, p)
 		}
 		h.release()
 	}
-	l.reportOn(refused, Event{Kind: NotPermitted})
+	l.reportRefused(refused)
 }

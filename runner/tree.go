@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"maps"
+	"os"
 	"slices"
 	"syscall"
 	"time"
@@ -14,12 +15,18 @@ import (
 )
 
 // processTree is a process that dlock did not start, with its descendants. If a member ends, the system
-// gives its children another parent. So it remembers all members that it has seen.
+// gives its children another parent. So it remembers all members that it has seen, and recognizes other orphans by
+// their tags.
 type processTree struct {
 	members map[int]proc.Process // by number
 	keeper  int                  // the dlock process that watches the tree, and may be a descendant itself
 	root    proc.Process
 	killed  []proc.Process // were sent SIGKILL, and run no more
+
+	tag     proc.Tag          // of all members, unless another dlock has given them the tag of a member
+	inner   map[proc.Tag]bool // such tags that orphans had at the last look
+	since   uint64            // no orphan of the tree started earlier
+	reapers []int             // ancestors of the root, which may adopt its orphans
 
 	group      int                  // of the root
 	ancestors  map[int]proc.Process // of the root, see wakeAncestors
@@ -28,12 +35,70 @@ type processTree struct {
 
 func newTree(root proc.Process, keeper int) processTree {
 	t := processTree{members: map[int]proc.Process{root.PID: root}, keeper: keeper, root: root, ancestors: map[int]proc.Process{}}
+	t.tag, t.reapers = root.Tag(), proc.Ancestors(root.PID)
 	t.findAncestors()
 	return t
 }
 
+// remember adds members. They may have ended.
+func (t *processTree) remember(list ...proc.Process) {
+	for _, p := range list {
+		if p.Start >= t.members[p.PID].Start { // otherwise a member has got the PID of an ended one
+			t.members[p.PID] = p
+		}
+	}
+}
+
 // alive returns the living members, and remembers new ones.
 func (t *processTree) alive() []proc.Process {
+	tags := slices.AppendSeq([]proc.Tag{t.tag}, maps.Keys(t.inner))
+	for _, p := range t.members {
+		tags = append(tags, p.Tag())
+	}
+	t.inner = map[proc.Tag]bool{}
+	members := t.follow()
+	orphans := t.taggedOrphans()
+	for {
+		for _, p := range members {
+			tags = append(tags, p.Tag())
+		}
+		if !t.claim(orphans, tags) {
+			return members
+		}
+		members, tags = t.follow(), nil
+	}
+}
+
+// taggedOrphans returns the PIDs of processes that may be orphans of the tree, by their tags.
+func (t *processTree) taggedOrphans() map[proc.Tag][]int {
+	orphans := map[proc.Tag][]int{}
+	for _, pid := range proc.Orphans(append(proc.Ancestors(os.Getpid()), t.reapers...)...) {
+		if tag := proc.ReadTag(pid); tag != 0 {
+			orphans[tag] = append(orphans[tag], pid)
+		}
+	}
+	return orphans
+}
+
+// claim moves the orphans with one of the tags to the members, and reports whether one of them is new.
+func (t *processTree) claim(orphans map[proc.Tag][]int, tags []proc.Tag) (found bool) {
+	for _, tag := range tags {
+		for _, pid := range orphans[tag] {
+			t.inner[tag] = true
+			if _, known := t.members[pid]; known {
+				continue
+			}
+			if p, err := proc.Get(pid); err == nil && !p.Zombie && p.Start >= t.since && proc.ReadTag(pid) == tag {
+				t.members[pid], found = p, true
+			}
+		}
+		delete(orphans, tag)
+	}
+	return found
+}
+
+// follow is alive without the search for tags.
+func (t *processTree) follow() []proc.Process {
 	list, err := proc.Family(slices.AppendSeq(proc.InGroup(t.root.PID), maps.Keys(t.members))...)
 	if err != nil {
 		return t.aliveWithoutList()
@@ -76,9 +141,7 @@ func (t *processTree) orphaned(p proc.Process, all map[int]proc.Process) bool {
 // aliveWithoutList is alive where processes cannot be listed.
 func (t *processTree) aliveWithoutList() []proc.Process {
 	for pid, p := range t.members {
-		if h, alive := openHandle(p); alive {
-			h.release()
-		} else {
+		if !lives(p) {
 			delete(t.members, pid)
 		}
 	}
@@ -175,13 +238,6 @@ func (t *processTree) forbidRootForks() bool {
 		t.allowForks = forbidForks(p.PID)
 	}
 	return t.allowForks != nil
-}
-
-// kill sends SIGKILL to all members, and returns those that we may not signal.
-func (t *processTree) kill() (refused []proc.Process) {
-	members, refused := t.freeze()
-	signalAll(unix.SIGKILL, members...)
-	return refused
 }
 
 // terminate sends SIGTERM to all members, and returns those that we may not signal. A nested dlock

@@ -1,7 +1,6 @@
 package background
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -26,6 +25,7 @@ func Started() bool { return os.Args[0] == name }
 // Connect returns the link of a background process. Until Detach is called, this process gets SIGTERM if the first
 // process or Link.Process ends.
 func Connect() (*Link, error) {
+	proc.SetTag(os.Getpid(), 0) // the keeper of an earlier lock of the script must not stop this one
 	l := &Link{}
 	if _, err := fmt.Fscanln(os.Stdin, &l.Process.PID, &l.Process.Start); err != nil {
 		return nil, fmt.Errorf("started without another dlock: %w", err)
@@ -80,26 +80,4 @@ func (l *Link) Detach(code int) error {
 	}
 	_ = os.Chdir("/")
 	return unix.Dup2(int(null.Fd()), 0)
-}
-
-// Stderr writes to the standard error of the process. It opens it for each message, and so keeps no pipe open.
-func (l *Link) Stderr() io.Writer { return stderr{l} }
-
-type stderr struct{ *Link }
-
-// Write implements io.Writer.
-func (s stderr) Write(text []byte) (int, error) {
-	if !s.isAlive() {
-		return 0, os.ErrProcessDone
-	}
-	if n, err := proc.Write(s.Process.PID, 2, text); !errors.Is(err, errors.ErrUnsupported) {
-		return n, err
-	}
-	path := fmt.Sprintf("/proc/%d/fd/2", s.Process.PID)
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND|unix.O_NOCTTY|unix.O_NONBLOCK, 0)
-	if err != nil {
-		return 0, err
-	}
-	defer f.Close()
-	return f.Write(text)
 }

@@ -126,3 +126,22 @@ func InGroup(group int) []int {
 		return err != nil || id != group
 	})
 }
+
+// Orphans returns a list that contains the processes which process 1 or one of reapers has adopted, and others too. The
+// kernel gives an orphan to one of its ancestors.
+func Orphans(reapers ...int) (pids []int) {
+	if !ours() {
+		return nil
+	}
+	reapers = append([]int{1}, reapers...)
+	slices.Sort(reapers)
+	for _, reaper := range slices.Compact(reapers) {
+		children, err := Children(reaper)
+		if err != nil && exists(reaper) {
+			pids, _ = numbersIn("/proc")
+			return pids
+		}
+		pids = append(pids, children...)
+	}
+	return pids
+}

@@ -4,6 +4,7 @@ package proc
 
 import (
 	"path"
+	"slices"
 	"strings"
 )
 
@@ -94,4 +95,21 @@ func script(args []string, plain string) string {
 		}
 	}
 	return ""
+}
+
+// Tag is a number that a process passes on to all its descendants. Unlike a variable, it survives env -i and a new process
+// title, and it can be given to a running process. It is stored as the soft limit RLIMIT_LOCKS, which Linux has not
+// enforced since version 2.4.25 (getrlimit(2)). 0 means no tag.
+type Tag uint64
+
+// Ancestors returns the PIDs of the parent of a process, of its parent, and so on, up to the first one that is hidden.
+func Ancestors(pid int) (pids []int) {
+	for {
+		p, err := Get(pid)
+		if err != nil || p.PPID == 0 || slices.Contains(pids, p.PPID) {
+			return pids
+		}
+		pid = p.PPID
+		pids = append(pids, pid)
+	}
 }

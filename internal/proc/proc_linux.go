@@ -118,30 +118,6 @@ func parseStat(pid int, stat []byte) (Process, error) {
 	}, nil
 }
 
-// Write writes to an open file or socket of another process, and does not wait. All writers of a file share one position. The
-// error is ErrUnsupported if the kernel does not allow this, or if it is a pipe or a terminal.
-func Write(pid, fd int, text []byte) (int, error) {
-	process, err := unix.PidfdOpen(pid, 0)
-	if err != nil {
-		return 0, errors.ErrUnsupported
-	}
-	defer unix.Close(process)
-	fd, err = unix.PidfdGetfd(process, fd, 0)
-	if err != nil {
-		return 0, errors.ErrUnsupported
-	}
-	defer unix.Close(fd)
-	var st unix.Stat_t
-	_ = unix.Fstat(fd, &st)
-	switch st.Mode & unix.S_IFMT {
-	case unix.S_IFREG:
-		return unix.Write(fd, text)
-	case unix.S_IFSOCK:
-		return len(text), unix.Sendto(fd, text, unix.MSG_DONTWAIT|unix.MSG_NOSIGNAL, nil)
-	}
-	return 0, errors.ErrUnsupported
-}
-
 // Command returns the command line of a process, or its short name if the command line is
 // hidden or empty.
 func Command(pid int) string { return strings.Join(arguments(pid), " ") }

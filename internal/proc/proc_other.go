@@ -5,6 +5,7 @@ package proc
 import (
 	"errors"
 	"os"
+	"syscall"
 
 	"golang.org/x/sys/unix"
 )
@@ -36,11 +37,35 @@ func Command(int) string { return "" }
 // Name is unknown on this system.
 func Name(int) string { return "" }
 
-// Write is not supported here.
-func Write(int, int, []byte) (int, error) { return 0, errors.ErrUnsupported }
+// WriteStderr is not supported here.
+func WriteStderr(int, []byte) (int, error) { return 0, errors.ErrUnsupported }
 
 // Family fails, like List.
 func Family(...int) ([]Process, error) { return List() }
 
 // InGroup returns nothing, since this system cannot list processes.
 func InGroup(int) []int { return nil }
+
+// Children fails, like List.
+func Children(int) ([]int, error) { return nil, errUnknown }
+
+// Orphans returns nothing, like InGroup.
+func Orphans(...int) []int { return nil }
+
+// Tag returns 0, since this system has no tags.
+func (Process) Tag() Tag { return 0 }
+
+// SetTag does nothing here.
+func SetTag(int, Tag) (old Tag) { return 0 }
+
+// ReadTag returns 0 here.
+func ReadTag(int) Tag { return 0 }
+
+// Forked is unknown on this system.
+func (Process) Forked() bool { return false }
+
+// Ignores is unknown on this system.
+func (Process) Ignores(syscall.Signal) bool { return false }
+
+// ReadsNull is unknown on this system.
+func (Process) ReadsNull() bool { return false }

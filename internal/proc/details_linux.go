@@ -1,0 +1,102 @@
+package proc
+
+import (
+	"bytes"
+	"errors"
+	"os"
+	"strconv"
+	"strings"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+// Fields of /proc/PID/stat, as proc_pid_stat(5) numbers them.
+const (
+	flagsField    = 9
+	startField    = 22
+	ignoredField  = 33
+	exitCodeField = 52
+)
+
+// Bits of flagsField.
+const (
+	exitingFlag = 0x04 // PF_EXITING
+	forkedFlag  = 0x40 // PF_FORKNOEXEC
+)
+
+func file(pid int, name string) string { return "/proc/" + strconv.Itoa(pid) + "/" + name }
+
+// fields returns the numbers in the state of a process. All are 0 after it was reaped.
+func (p Process) fields() [exitCodeField + 1]uint64 {
+	const firstAfterName = 3
+	var values [exitCodeField + 1]uint64
+	stat, _ := os.ReadFile(file(p.PID, "stat"))
+	for i, word := range strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:])) {
+		if i += firstAfterName; i < len(values) {
+			values[i], _ = strconv.ParseUint(word, 10, 64)
+		}
+	}
+	if !ours() || values[startField] != p.Start {
+		clear(values[:])
+	}
+	return values
+}
+
+// Forked reports whether p still runs the program of the process that created it, as a subshell does.
+func (p Process) Forked() bool { return p.fields()[flagsField]&forkedFlag != 0 }
+
+// Ignores reports whether p ignores a signal.
+func (p Process) Ignores(sig syscall.Signal) bool { return p.fields()[ignoredField]&(1<<(sig-1)) != 0 }
+
+// ReadsNull reports whether the standard input of p is /dev/null.
+func (p Process) ReadsNull() bool {
+	target, _ := os.Readlink(file(p.PID, "fd/0"))
+	return target == os.DevNull
+}
+
+// ZombieStatus returns how p has ended, as long as its parent has not reaped it.
+func (p Process) ZombieStatus() (status unix.WaitStatus, known bool) {
+	// Without the permission that this link needs, the kernel shows the exit code 0.
+	_, err := os.Readlink(file(p.PID, "exe"))
+	values := p.fields()
+	return unix.WaitStatus(values[exitCodeField]), values[flagsField]&exitingFlag != 0 && !errors.Is(err, os.ErrPermission)
+}
+
+// WriteStderr writes to the standard error of another process. It does not wait for a reader.
+func WriteStderr(pid int, text []byte) (int, error) {
+	if n, err := writeTo(pid, 2, text); !errors.Is(err, errors.ErrUnsupported) {
+		return n, err
+	}
+	fd, err := unix.Open(file(pid, "fd/2"), unix.O_WRONLY|unix.O_APPEND|unix.O_NOCTTY|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return 0, err
+	}
+	defer unix.Close(fd)
+	n, err := unix.Write(fd, text)
+	return max(n, 0), err
+}
+
+// writeTo writes to an open file or socket of another process, and does not wait. All writers of a file share one position. The
+// error is ErrUnsupported if the kernel does not allow this, or if it is a pipe or a terminal.
+func writeTo(pid, fd int, text []byte) (int, error) {
+	process, err := unix.PidfdOpen(pid, 0)
+	if err != nil {
+		return 0, errors.ErrUnsupported
+	}
+	defer unix.Close(process)
+	fd, err = unix.PidfdGetfd(process, fd, 0)
+	if err != nil {
+		return 0, errors.ErrUnsupported
+	}
+	defer unix.Close(fd)
+	var st unix.Stat_t
+	_ = unix.Fstat(fd, &st)
+	switch st.Mode & unix.S_IFMT {
+	case unix.S_IFREG:
+		return unix.Write(fd, text)
+	case unix.S_IFSOCK:
+		return len(text), unix.Sendto(fd, text, unix.MSG_DONTWAIT|unix.MSG_NOSIGNAL, nil)
+	}
+	return 0, errors.ErrUnsupported
+}

@@ -1,0 +1,155 @@
+package runner
+
+import (
+	"os"
+	"slices"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/dlock/dlock/internal/boottime"
+	"github.com/dlock/dlock/internal/proc"
+)
+
+// child is a job that this process starts. As a subreaper, this process adopts its orphans.
+type child struct {
+	*loop
+	earlierChildren map[int]bool // children that do not belong to the command
+
+	exited bool
+	status unix.WaitStatus
+	reaped bool // a child has ended since the last search for background processes
+
+	background []proc.Process   // processes that the command left, as last seen
+	reportAt   boottime.Instant // when to report them next
+
+	termSent [everything + 1]bool // which scopes received SIGTERM already
+	noNested bool                 // there was no nested dlock run at that time
+}
+
+// start starts the command. Everything that is needed to stop the command exists before.
+func (c *child) start() error {
+	becomeSubreaper()
+	self, _ := proc.Get(os.Getpid())
+	if err := c.prepareGuard(orders{parent: os.Getpid(), group: !c.sharesGroup, mark: c.spec.Mark, tag: self.Tag()}); err != nil {
+		return err
+	}
+	outerTag := proc.SetTag(os.Getpid(), self.Tag())
+	pid, err := 0, ErrLate
+	if !reached(boottime.Now(), c.deadline.kill) { // else this process was stopped for too long
+		pid, err = startCommand(c.spec, c.guard.inherited, &syscall.SysProcAttr{Setpgid: !c.sharesGroup})
+	}
+	proc.SetTag(os.Getpid(), outerTag)
+	if err != nil {
+		return err
+	}
+	c.pid = pid
+	if !c.sharesGroup {
+		c.group = openGroup(pid)
+	}
+	leader, _ := proc.Get(pid)
+	c.guard.tell(func(o *orders) { o.pid, o.start = pid, leader.Start })
+	return nil
+}
+
+// reap collects every child that has ended: the command, the guard process, and adopted
+// orphans.
+func (c *child) reap() {
+	for {
+		var status unix.WaitStatus
+		pid, err := unix.Wait4(-1, &status, unix.WNOHANG, nil)
+		if err == unix.EINTR {
+			continue
+		}
+		if pid <= 0 {
+			return
+		}
+		c.reaped = true
+		delete(c.earlierChildren, pid) // a process of the command may get this number
+		if pid == c.pid && !c.exited { // an orphan may have the same number later
+			c.exited, c.status = true, status
+		}
+		c.guard.reaped(pid)
+	}
+}
+
+func (c *child) over() bool {
+	if c.exited && c.checkBackground() {
+		return true
+	}
+	c.guard.tellKnown(c.adopted())
+	return false
+}
+
+// adopted returns the orphans of the command. All its other processes descend from these or from the command.
+func (c *child) adopted() (list []proc.Process) {
+	pids, _ := proc.Children(os.Getpid())
+	for _, pid := range pids {
+		if pid == c.pid && !c.exited || c.guard.is(pid) || c.earlierChildren[pid] {
+			continue
+		}
+		if p, err := proc.Get(pid); err == nil {
+			list = append(list, p)
+		}
+	}
+	return list
+}
+
+// pause is short because the kernel reports neither an adoption nor the end of a grandchild, and Go's timers do not
+// include suspend.
+func (c *child) pause() time.Duration { return time.Second }
+
+// sendTerm sends SIGTERM once to each process. A nested dlock run passes it on to its own
+// command.
+func (c *child) sendTerm(s scope) {
+	first := !c.termSent[members]
+	outside := s == everything && !c.termSent[everything]
+	c.termSent[members], c.termSent[s] = true, true
+	if first && c.group.exists() {
+		_ = deliver(unix.SIGTERM, c.group) // to all members at the same moment
+	}
+	if !first && !outside {
+		return
+	}
+	list, err := c.descendants(isNested)
+	c.noNested = !slices.ContainsFunc(list, isNested)
+	if err != nil && c.sharesGroup && first && !c.exited {
+		_ = unix.Kill(c.pid, unix.SIGTERM)
+	}
+	for _, p := range list {
+		switch {
+		case c.group.exists() && c.isMember(p): // received it above
+		case c.belongs(p) && first, !c.belongs(p) && outside:
+			c.sendTo([]proc.Process{p}, unix.SIGTERM)
+		}
+	}
+}
+
+func (c *child) sendKill() (left []proc.Process, over bool) {
+	if c.group.exists() { // before the slower search
+		sig := unix.SIGSTOP
+		if c.noNested {
+			sig = unix.SIGKILL
+		}
+		_ = c.group.signal(sig)
+	}
+	left = c.alive(c.stop.scope)
+	c.killAll(left)
+	return left, len(left) == 0 && c.exited
+}
+
+func (c *child) outcome() Result {
+	// A supervisor signals all processes at once, and the command may have ended before the loop read the signal.
+	for len(c.spec.Signals.C) > 0 {
+		c.noteSignal((<-c.spec.Signals.C).(syscall.Signal))
+	}
+	if !c.exited {
+		return Result{Code: 128 + int(unix.SIGKILL)} // it was sent
+	}
+	r := resultOf(c.status)
+	if c.sharesGroup && c.stop.cause == Ended && (r.Signal == unix.SIGINT || r.Signal == unix.SIGQUIT) {
+		r.DieBy = r.Signal
+	}
+	return r
+}

@@ -1,0 +1,228 @@
+package runner
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/dlock/dlock/internal/boottime"
+	"github.com/dlock/dlock/internal/proc"
+)
+
+// killAll kills until nothing but zombies is left, after the end of the parent.
+func (w *guardProcess) killAll() {
+	w.tree.keeper = 0                                        // another process may get its PID
+	if g := w.group; g.exists() && !w.orders.kill.IsZero() { // the search in a huge command may take too long
+		time.AfterFunc(w.orders.kill.Sub(boottime.Now()), func() { _ = g.signal(unix.SIGKILL) })
+	}
+	for {
+		switch {
+		case !w.nothingLeft():
+		case w.group.exists() && w.group.hidden():
+			time.Sleep(resumeLimit) // wait for processes that we may neither kill nor see
+		default:
+			w.tree.wakeAncestorsAtEnd()
+			return
+		}
+	}
+}
+
+// killLate kills what is left when the parent has missed the deadline. It then waits for a
+// message or for a process to end.
+func (w *guardProcess) killLate() {
+	if !w.nothingLeft() {
+		return
+	}
+	if w.parentMayStart() {
+		_ = unix.Kill(w.orders.parent, unix.SIGKILL)
+	}
+	awaitEnd(nil, parentFD, resumeLimit)
+}
+
+// parentMayStart reports whether the parent is stopped and has not started the command yet. It
+// may have checked the deadline already, and would start the command when it continues.
+func (w *guardProcess) parentMayStart() bool {
+	parent, err := proc.Get(w.orders.parent)
+	if err != nil || !parent.Stopped || w.orders.pid != 0 {
+		return false
+	}
+	list, err := proc.Family(w.orders.parent)
+	return err == nil && !slices.ContainsFunc(list, func(p proc.Process) bool {
+		return p.PPID == w.orders.parent && p.PID != os.Getpid() && p.Start >= w.orders.since
+	})
+}
+
+// nothingLeft kills what is left, and reports whether there was nothing. It checks twice, and again after processes have
+// loaded their programs, since they show no environment before.
+func (w *guardProcess) nothingLeft() bool {
+	if w.awaitVictims(w.kill()) {
+		return false
+	}
+	time.Sleep(lookAgain)
+	if w.awaitVictims(w.kill()) {
+		return false
+	}
+	if len(w.loading) == 0 || w.looks == maxLooks {
+		return true
+	}
+	w.looks++
+	w.awaitPrograms()
+	return false
+}
+
+// maxLooks is how often the guard waits for such processes. On a busy machine, strangers start programs all the time.
+const maxLooks = 3
+
+// awaitPrograms waits until processes have loaded their programs. That may take long from a network file system.
+func (w *guardProcess) awaitPrograms() {
+	limit := time.Minute
+	if !w.orphan {
+		limit = 100 * time.Millisecond // the parent may send a message
+	}
+	end := time.Now().Add(limit)
+	for _, p := range w.loading {
+		for time.Now().Before(end) {
+			now, err := proc.Get(p.PID)
+			if err != nil || now.Start != p.Start || !now.Executing {
+				break
+			}
+			time.Sleep(lookAgain)
+		}
+	}
+}
+
+// mayStop reports whether SIGSTOP to the group stops nothing else, see watchedByOther.
+func (w *guardProcess) mayStop() bool {
+	if os.Geteuid() == 0 {
+		return true
+	}
+	list, err := proc.Family(w.roots()...)
+	return err == nil && !slices.ContainsFunc(list, func(p proc.Process) bool { return p.PGID == w.group.id && watchedByOther(p) })
+}
+
+// roots returns processes from which all members of the command's group descend.
+func (w *guardProcess) roots() []int {
+	if w.orphan {
+		return proc.InGroup(w.group.id)
+	}
+	return []int{w.orders.parent}
+}
+
+// kill sends SIGKILL to the processes of the command, and returns them.
+func (w *guardProcess) kill() []proc.Process {
+	victims := w.stopVictims()
+	if w.orphan && len(victims) > 0 {
+		w.explained.Do(w.explain)
+	}
+	w.killer.kill(victims, w.group, w.orders.end)
+	w.tree.killed = victims
+	return victims
+}
+
+// explain prints why the command is killed, which the parent can no longer do. A blocked standard error delays it little.
+func (w *guardProcess) explain() {
+	const limit = 20 * time.Millisecond
+	text := fmt.Appendf(nil, "dlock: error: dlock (pid %d) ended unexpectedly, so its guard sends SIGKILL to the command\n", w.orders.parent)
+	written := make(chan struct{})
+	go func() {
+		defer close(written)
+		if !w.orders.tree {
+			_, _ = unix.Write(w.firstFile, text)
+		} else if lives(w.tree.root) {
+			_, _ = proc.WriteStderr(w.orders.pid, text)
+		}
+	}()
+	select {
+	case <-written:
+	case <-time.After(limit):
+	}
+}
+
+// awaitVictims waits for the end of processes, even if we may not kill them. It returns false if all had ended already.
+func (w *guardProcess) awaitVictims(victims []proc.Process) bool {
+	var handles []handle
+	for _, p := range victims {
+		if len(handles) == mostHandles {
+			break
+		}
+		if h, ok := openHandle(p); ok {
+			defer h.release()
+			handles = append(handles, h)
+		}
+	}
+	if len(handles) == 0 {
+		return false
+	}
+	in := parentFD
+	if w.orphan {
+		in = -1 // a closed connection is always readable
+	}
+	end := time.Now().Add(resumeLimit)
+	if w.killer.spared {
+		end = time.Now().Add(2 * lookAgain)
+	}
+	for _, h := range handles {
+		awaitEnd([]handle{h}, in, max(0, time.Until(end)))
+	}
+	return true
+}
+
+// mostHandles leaves room below the limit on open files.
+const mostHandles = 16
+
+// stopVictims returns the processes to kill. It sends them SIGSTOP where their children could not be found otherwise.
+func (w *guardProcess) stopVictims() []proc.Process {
+	if w.group.exists() && w.mayStop() {
+		_ = w.group.signal(unix.SIGSTOP) // before the slower search
+	}
+	if !w.orders.tree {
+		list, err := proc.Family(w.roots()...)
+		if err != nil {
+			return w.withoutList()
+		}
+		list = slices.DeleteFunc(list, func(p proc.Process) bool { return p.Start < w.orders.since })
+		if !w.orphan { // the parent adopts all orphans
+			return living(proc.Descendants(list, w.orders.parent, nil))
+		}
+		if w.group.exists() && w.group.alive() {
+			w.tree.remember(slices.DeleteFunc(list, func(p proc.Process) bool { return p.PGID != w.group.id })...)
+		}
+		w.tree.remember(w.markedOrphans()...)
+	}
+	w.tree.remember(w.orders.known.processes()...)
+	members, _ := w.tree.freeze()
+	return members
+}
+
+// markedOrphans returns the orphans with the mark in their environment. The process that has adopted the guard has
+// adopted them, too.
+func (w *guardProcess) markedOrphans() (marked []proc.Process) {
+	self, _ := proc.Get(os.Getpid())
+	w.loading = nil
+	for _, pid := range proc.Orphans(proc.Ancestors(self.PID)...) {
+		switch p, err := proc.Get(pid); {
+		case err != nil || p.Zombie || p.Start < w.orders.since:
+		case carries(p, w.orders.mark):
+			marked = append(marked, p)
+		case p.Executing && !self.Executing: // gVisor shows all processes like this
+			w.loading = append(w.loading, p)
+		}
+	}
+	return marked
+}
+
+// withoutList returns the command where processes cannot be listed.
+func (w *guardProcess) withoutList() []proc.Process {
+	switch {
+	case w.group.exists():
+		if w.group.alive() {
+			return []proc.Process{{PID: -w.group.id, PGID: w.group.id}}
+		}
+	case w.orders.pid != 0 && unix.Kill(w.orders.pid, 0) == nil:
+		return []proc.Process{{PID: w.orders.pid}}
+	}
+	return nil
+}
