@@ -77,8 +77,13 @@ func SameProcess(a, b backend.Owner) bool {
 // Parent finds a dlock run that started this process, directly or indirectly, among the holders. Waiting for
 // it would never end.
 func Parent(holders []backend.Holder) (backend.Holder, bool) {
+	return holderAmong(holders, proc.Ancestors(os.Getpid()))
+}
+
+// holderAmong returns the holder that is the first one of these processes.
+func holderAmong(holders []backend.Holder, pids []int) (backend.Holder, bool) {
 	boot, ns := boottime.BootID(), proc.Namespace()
-	for pid, steps := os.Getppid(), 0; pid > 0 && steps < 1000; steps++ {
+	for _, pid := range pids {
 		p, err := proc.Get(pid)
 		if err != nil {
 			break
@@ -89,7 +94,6 @@ func Parent(holders []backend.Holder) (backend.Holder, bool) {
 				return h, true
 			}
 		}
-		pid = p.PPID
 	}
 	return backend.Holder{}, false
 }
@@ -106,7 +110,7 @@ const (
 
 // StateOf looks up the process of a holder or waiter.
 func StateOf(o backend.Owner) State {
-	ours := o.BootID != "" && o.BootID == boottime.BootID() && o.PIDNS == proc.Namespace()
+	ours := isHere(o)
 	local := o.Kind == backend.Foreign && o.BootID == "" // the kernel of this host reported the pid
 	if o.Kind == backend.Detached || o.PID <= 0 || !ours && !local {
 		return Unknown
@@ -126,3 +130,8 @@ func StateOf(o backend.Owner) State {
 // isGone reports whether the process has ended. It asks the kernel, since /proc may hide the
 // processes of other users.
 func isGone(pid int) bool { return errors.Is(unix.Kill(pid, 0), unix.ESRCH) }
+
+// isHere reports whether the PID of o has a meaning for this process.
+func isHere(o backend.Owner) bool {
+	return o.BootID != "" && o.BootID == boottime.BootID() && o.PIDNS == proc.Namespace()
+}

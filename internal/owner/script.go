@@ -1,0 +1,54 @@
+package owner
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/proc"
+)
+
+// Enclosing finds the holder whose lock covers the process pid: that process itself, one of its ancestors, or a script
+// of dlock acquire --pid that started one of them. Such a script may have ended.
+func Enclosing(holders []backend.Holder, pid int) (backend.Holder, bool) {
+	pids := append([]int{pid}, proc.Ancestors(pid)...)
+	if h, found := holderAmong(holders, pids); found {
+		return h, true
+	}
+	for _, h := range holders {
+		tag := proc.Process{PID: h.Owner.PID, Start: h.Owner.Start}.Tag()
+		if h.Owner.Watched && isHere(h.Owner) && tag != 0 && slices.ContainsFunc(pids, func(pid int) bool { return proc.ReadTag(pid) == tag }) {
+			return h, true
+		}
+	}
+	return backend.Holder{}, false
+}
+
+// Subshells returns the subshells of a script among the ancestors of this process. In a subshell, $$ still names the
+// script, which may end much earlier.
+func Subshells(script proc.Process) (list []proc.Process) {
+	ancestors := proc.Ancestors(os.Getpid())
+	descends := slices.Contains(ancestors, script.PID)
+	for _, pid := range ancestors {
+		p, err := proc.Get(pid)
+		if err != nil || pid == script.PID || p.Start < script.Start {
+			break
+		}
+		// After "( (work) & )", the subshell has another parent.
+		if p.Forked() && p.Session == script.Session && (descends || !script.Forked() && proc.Command(pid) == proc.Command(script.PID)) {
+			list = append(list, p)
+		}
+	}
+	return list
+}
+
+// EndsContainer reports whether a container probably ends with a script. The kernel then kills all its processes.
+func EndsContainer(script proc.Process) bool {
+	const hostNamespace = "pid:[4026531836]" // PROC_PID_INIT_INO
+	first, _, _ := strings.Cut(proc.Command(1), " ")
+	first = filepath.Base(first)
+	wrappers := []string{"tini", "tini-static", "docker-init", "podman-init", "dumb-init", "catatonit", "sh", "ash", "bash", "dash"}
+	return script.PPID == 1 && proc.Namespace() != hostNamespace && slices.Contains(wrappers, first)
+}
