@@ -3,6 +3,7 @@ package file
 import (
 	"context"
 	"errors"
+	"io/fs"
 	"os"
 
 	"golang.org/x/sys/unix"
@@ -22,46 +23,62 @@ func (b *Backend) Acquire(ctx context.Context, req backend.Request) (backend.Hol
 	if err != nil {
 		return nil, err
 	}
-	return contend.Acquire(ctx, req, &acquisition{lock: l, req: req})
+	return contend.Acquire(ctx, req, &acquisition{lock: l, backend: b, req: req, brief: isBrief(ctx, req)})
 }
 
 // acquisition is the contend.Driver for one request. It locks three files in turn and keeps them: the
 // queue file, the lock file, and the process file.
 type acquisition struct {
 	*lock
+	backend *Backend
 	req     backend.Request
+	brief   bool     // see isBrief
 	queue   *os.File // locked while this request is the first in the queue
 	kernel  *os.File // the lock file
 	process *os.File // locked as long as this process lives
 
 	obstacles []record.Holder // the holders in the record that the last Try found in its way
-	changes   *watch          // reports changes of the record; nil until it is needed
+	behind    bool            // it found another request first in the queue
+	ahead     int             // the waiters that it found
+	memory    memory
+	changes   *watch // reports changes of the record; nil until it is needed
 }
 
-// Try takes the lock if it is free and no other request is ahead. If the lock is busy, a request that
-// may wait keeps the files that it has locked.
+// Try takes the lock if it is free and no other request is ahead.
 func (a *acquisition) Try(ctx context.Context) (backend.Hold, error) {
-	if a.kernel != nil { // the directories may have been removed while this request waited
-		if err := a.checkDirectories(); err != nil {
+	for tries := 1; ; tries++ {
+		hold, err := a.take(ctx)
+		switch _, busy := errors.AsType[*backend.BusyError](err); {
+		case err == nil, tries == maxRemovals:
+			return hold, err
+		case errors.Is(err, fs.ErrNotExist):
+			if err := a.reopen(); err != nil {
+				return nil, err
+			}
+		case !busy || !a.brief || !a.behind || !a.passStalled(ctx):
 			return nil, err
 		}
 	}
+}
+
+// take asks once. If the lock is busy, a request that may wait keeps the queue file.
+func (a *acquisition) take(ctx context.Context) (backend.Hold, error) {
+	if err := a.checkDirectories(); err != nil {
+		return nil, err
+	}
 	var grant backend.Grant
-	err := a.change(ctx, func(s *stored) error {
-		err := a.lockFiles()
-		if err == nil {
-			grant, err = a.enter(s)
-		}
-		if errors.Is(err, errWouldBlock) {
-			err = a.busy(s)
-		}
+	err := a.change(ctx, func(s *stored) (err error) {
+		grant, err = a.ask(s)
 		switch _, busy := errors.AsType[*backend.BusyError](err); {
 		case err == nil:
 			unlock(a.queue) // while we have the mutex, so that nobody takes this request for a waiter
 			a.queue = nil
-		case a.req.NoWait:
+		case a.req.NoWait, a.memory.vanished:
 			a.leaveQueue() // likewise
 		case busy:
+			unlock(a.kernel) // or nobody could pass this request if it is suspended
+			a.kernel = nil
+			a.memory.see(a.lock, s)
 			_ = a.showWaiter() // on a full disk it waits unseen
 		}
 		return err
@@ -73,6 +90,35 @@ func (a *acquisition) Try(ctx context.Context) (backend.Hold, error) {
 		return nil, err
 	}
 	return a.hold(grant), nil
+}
+
+// ask locks the files and enters the record. The caller has the mutex.
+func (a *acquisition) ask(s *stored) (grant backend.Grant, err error) {
+	a.obstacles = nil
+	if a.memory.check(s); a.memory.vanished {
+		return backend.Grant{}, &backend.BusyError{Holders: a.memory.holders}
+	}
+	err = a.lockFiles()
+	a.behind = a.queue == nil
+	if err == nil {
+		grant, err = a.enter(s)
+	}
+	if errors.Is(err, errWouldBlock) {
+		err = a.busy(s)
+	}
+	return grant, err
+}
+
+// reopen continues with new directories, since somebody has removed the old ones.
+func (a *acquisition) reopen() error {
+	l, err := a.backend.create(a.name)
+	if err != nil {
+		return err
+	}
+	a.closeFiles()
+	a.lock, a.changes = l, nil
+	a.memory.vanish()
+	return nil
 }
 
 // lockFiles locks the queue file and the lock file without waiting.
@@ -89,17 +135,9 @@ func (a *acquisition) lockFiles() (err error) {
 		a.kernel = nil
 	}
 	if a.kernel == nil {
-		a.kernel, err = tryFlock(d, name, a.how())
+		a.kernel, err = tryFlock(d, name, flockMode(a.req.Mode))
 	}
 	return err
-}
-
-// how returns the kernel lock for the mode. Holders of slots share it, and the record counts them.
-func (a *acquisition) how() int {
-	if a.req.Mode.Kind == backend.Exclusive {
-		return unix.LOCK_EX
-	}
-	return unix.LOCK_SH
 }
 
 // enter adds the request to the holders in the record, if they admit it.
@@ -109,9 +147,11 @@ func (a *acquisition) enter(s *stored) (backend.Grant, error) {
 		lease.TTL = a.req.TTL
 	}
 	a.obstacles = s.Holders
+	// The record may be an old copy from a backup. The wall clock grows faster than the fencing tokens.
+	s.RaiseFence(max(a.memory.fence, uint64(wallClock())-1))
 	h, err := s.Take(s.now, record.Claim{
 		Token: a.req.Token, Mode: a.req.Mode, Owner: a.req.Owner,
-		TTL: a.req.TTL, Leased: a.req.Detached, Seed: uint64(wallClock()),
+		TTL: a.req.TTL, Leased: a.req.Detached,
 	})
 	if err == nil && !a.req.Detached {
 		err = a.lockProcessFile()
@@ -125,12 +165,14 @@ func (a *acquisition) busy(s *stored) error {
 	if len(holders) == 0 {
 		holders = a.foreignHolders()
 	}
-	return &backend.BusyError{Holders: holders, Ahead: len(a.waiters(s))}
+	a.ahead = len(a.waiters(s))
+	return &backend.BusyError{Holders: holders, Ahead: a.ahead}
 }
 
 // hold returns the acquired lock.
 func (a *acquisition) hold(grant backend.Grant) backend.Hold {
 	a.changes.close()
+	a.memory.close()
 	if a.req.Detached {
 		unlock(a.kernel)
 		a.unlockProcessFile()
@@ -148,6 +190,11 @@ func (a *acquisition) leaveQueue() {
 
 // Withdraw unlocks and closes everything. The record does not contain this request.
 func (a *acquisition) Withdraw(context.Context) {
+	a.memory.close()
+	a.closeFiles()
+}
+
+func (a *acquisition) closeFiles() {
 	a.changes.close()
 	a.leaveQueue()
 	a.unlockProcessFile()

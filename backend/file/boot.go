@@ -51,6 +51,8 @@ func (s *stored) newer(spare *stored, err error) {
 // bootTolerance is how much the wall clock may drift while the machine runs. A reboot takes longer.
 const bootTolerance = record.Time(3 * time.Second / time.Microsecond)
 
+var errOtherClock = unavailable("the lock is in use in another time namespace, whose clock cannot be compared with ours")
+
 // fromLater reports whether s was written at a longer uptime than now. That proves a reboot.
 func (s *stored) fromLater() bool { return s.Written > s.now }
 
@@ -68,7 +70,7 @@ func (s *stored) beforeReboot(boot string) (bool, error) {
 	case boot == "":
 		return s.Boot != "" || s.fromLater(), nil
 	case current == recorded && boot != s.Boot && len(s.Holders) > 0:
-		return false, unavailable("the lock is in use in another time namespace, whose clock cannot be compared with ours")
+		return false, errOtherClock
 	}
 	// LXC gives each container a boot ID of its own, but they share the clock.
 	drift := wallClock() - s.now - s.BootedAt

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/text"
 )
 
 var _ backend.Checker = (*Backend)(nil)
@@ -66,7 +67,7 @@ func checkPermissions(d *dir) backend.Check {
 		return backend.Problem(check, backend.Warn, "use a directory that belongs to a group, with mode 2770",
 			"%s is sticky: each lock works only for the user who used it first", d.Name())
 	case mode.Perm()&0o002 != 0:
-		return backend.Problem(check, backend.Warn, "chmod o-w "+d.Name(), "every user may take these locks, and break them")
+		return backend.Problem(check, backend.Warn, "chmod o-w "+text.ShellQuote(d.Name()), "every user may take these locks, and break them")
 	case mode.Perm()&0o020 != 0:
 		return backend.Good(check, "the members of group %d share these locks", d.gid)
 	case euid != d.owner && euid != 0:

@@ -54,6 +54,17 @@ func (c *codec) stored(s *stored) {
 	if !c.reading || c.in != "" { // likewise
 		number(c, &s.Written)
 	}
+	c.attributes(s.subjects(), &s.unknown)
+	c.rest(&s.rest)
+}
+
+// rest is all further text, which a later release has added.
+func (c *codec) rest(text *string) {
+	if c.reading {
+		*text, c.in = c.in, ""
+	} else {
+		c.out = append(c.out, *text...)
+	}
 }
 
 func (c *codec) holder(h *record.Holder) {
@@ -72,6 +83,7 @@ func (c *codec) waiter(w *record.Waiter) {
 	c.mode(&w.Mode)
 	c.owner(&w.Owner)
 	number(c, &w.Since)
+	c.attributes([]subject{{w.Token, ownerFields(&w.Owner)}}, new([]attribute))
 }
 
 func (c *codec) mode(m *backend.Mode) {

@@ -15,7 +15,8 @@ const (
 	userDir   = ".local/state/dlock" // for other users, below their home directory
 )
 
-// Default returns where the locks are if the user has not configured a lock service.
+// Default returns where the locks are if the user has not configured a lock service. For a service account without a
+// usable home directory, it creates a directory below /var/tmp.
 func Default() (Options, error) {
 	if os.Geteuid() == 0 {
 		return Options{Dir: systemDir, Perm: 0o755, Implicit: true}, nil // users may see which names root uses
@@ -24,7 +25,13 @@ func Default() (Options, error) {
 	if err != nil {
 		return Options{}, failed("default lock directory", err)
 	}
-	return Options{Dir: filepath.Join(home, userDir), Implicit: true}, nil
+	dir := filepath.Join(home, userDir)
+	if isServiceAccount(os.Geteuid(), home) {
+		if dir, err = accountDir(dir, accountBase); err != nil {
+			return Options{}, unavailable("default lock directory: this user cannot write to %s, and %v; name a directory with --backend file:///dir", home, err)
+		}
+	}
+	return Options{Dir: dir, Implicit: true}, nil
 }
 
 // homeDir returns the home directory from the password database. It ignores the environment, since a job

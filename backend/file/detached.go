@@ -54,7 +54,7 @@ func (d *detached) Renew(ctx context.Context) (backend.Lease, error) {
 		return backend.Lease{}, errReleased
 	}
 	sent := boottime.Now()
-	err := d.change(ctx, func(s *stored) error {
+	err := d.edit(ctx, func(s *stored) error {
 		h, err := s.Renew(s.now, d.grant.Token, d.ttl)
 		d.grant.Lease = backend.Lease{Sent: sent, TTL: h.Expires.Sub(s.now), Every: h.TTL / 3}
 		return err
@@ -62,12 +62,26 @@ func (d *detached) Renew(ctx context.Context) (backend.Lease, error) {
 	return d.grant.Lease, err
 }
 
+// edit changes the record. The lock is lost if somebody has removed or replaced its directories.
+func (d *detached) edit(ctx context.Context, edit func(*stored) error) error {
+	err := d.checkDirectories()
+	if err == nil {
+		err = d.change(ctx, edit)
+	}
+	return lostIfMissing(err)
+}
+
 // Release removes the holder from the record. After an unknown error it can be repeated.
 func (d *detached) Release(ctx context.Context, ran *backend.Result) error {
+	return d.Detach(ctx, 0, ran)
+}
+
+// Detach is like Release, but lets the lease end after left.
+func (d *detached) Detach(ctx context.Context, left time.Duration, ran *backend.Result) error {
 	if d.lock == nil {
 		return errReleased
 	}
-	err := d.change(ctx, func(s *stored) error { return s.Release(s.now, d.grant.Token, ran) })
+	err := d.edit(ctx, func(s *stored) error { return s.Detach(s.now, d.grant.Token, left, ran) })
 	if err == nil || errors.Is(err, backend.ErrLost) {
 		d.close()
 		d.lock = nil
@@ -85,7 +99,7 @@ func (b *Backend) Revoke(ctx context.Context, name, prefix string, immediately b
 	defer l.close()
 	var holder backend.Holder
 	err = l.change(ctx, func(s *stored) error {
-		h, err := s.Revoke(s.now, prefix, false)
+		h, err := s.RevokeBy(s.now, prefix, false, backend.Revoker(ctx))
 		if err != nil {
 			return err
 		}

@@ -113,7 +113,7 @@ func (d *dir) openFile(name string, flags int) (*os.File, error) {
 	for {
 		fd, err := d.retryDenied(func() (int, error) { return unix.Openat(d.fd(), name, flags, 0) })
 		if errors.Is(err, unix.ENOENT) && create {
-			fd, err = unix.Openat(d.fd(), name, flags|unix.O_CREAT|unix.O_EXCL, d.perm&0o666)
+			fd, err = unix.Openat(d.fd(), name, flags|unix.O_CREAT|unix.O_EXCL, d.filePerm(name))
 			if errors.Is(err, unix.EEXIST) {
 				continue
 			}
@@ -143,4 +143,14 @@ func (d *dir) reopen() (*os.File, error) {
 		return nil, err
 	}
 	return os.NewFile(uintptr(fd), d.Name()), nil
+}
+
+// remove removes files of d, if they exist.
+func (d *dir) remove(names ...string) error {
+	for _, name := range names {
+		if err := unix.Unlinkat(d.fd(), name, 0); err != nil && !errors.Is(err, unix.ENOENT) {
+			return failed("lock file", &fs.PathError{Op: "remove", Path: d.Name() + "/" + name, Err: err})
+		}
+	}
+	return nil
 }

@@ -6,6 +6,8 @@
 //
 //	record         the holders, the last run and the last fencing token
 //	record.spare   becomes the next record
+//	period         the starts of a periodic job, with period.spare
+//	record.json    the record of the first release, see legacy.go
 //	mutex          locked for the moment in which a process reads or changes the record
 //	queue          locked by the first waiter. The others wait for this lock, in order
 //	process-TOKEN  locked as long as the process lives that holds the lock or waits for it
@@ -23,6 +25,7 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/text"
 )
 
 // Options say where the locks are.
@@ -82,6 +85,27 @@ func (b *Backend) Limits() backend.Limits {
 		l.NoDetached = "with ?network=ok, the lock ends with its process, since the clocks of two hosts cannot be compared. Use dlock run"
 	}
 	return l
+}
+
+// networkURL returns the URL that accepts a directory on a network file system, quoted for the shell.
+func networkURL(dir string) string {
+	return text.ShellQuote(backend.Address{Scheme: "file", Path: dir}.String() + "?network=ok")
+}
+
+var _ backend.Locator = (*Backend)(nil)
+
+// Locate returns the lock file, and the host unless several hosts may share the directory.
+func (b *Backend) Locate(name string) (where []backend.Location) {
+	if host, err := os.Hostname(); err == nil && !b.opts.Network {
+		where = append(where, backend.Location{What: "host", Value: host, Source: "host name"})
+	}
+	source := "URL"
+	if b.opts.Implicit {
+		source = "default"
+	}
+	return append(where,
+		backend.Location{What: "directory", Value: b.opts.Dir, Source: source},
+		backend.Location{What: "file", Value: baseName(b.opts.Namespace, name) + lockSuffix, Source: "name and namespace"})
 }
 
 // Close does nothing, since no file stays open between two operations.

@@ -27,6 +27,14 @@ func TestConformance(t *testing.T) {
 				queue := filepath.Join(dir, baseName("", name)+stateSuffix, queueName)
 				backendtest.Eventually(t, "the waiters are in the queue", func() bool { return countLocks(t, queue) == n })
 			},
+			Wipe: func() {
+				if err := os.Rename(dir, filepath.Join(t.TempDir(), "wiped")); err != nil {
+					t.Error(err)
+				}
+			},
+			Newer: func(name string) {
+				writeFile(t, filepath.Join(dir, baseName("", name)+stateSuffix, recordName), "dlock-record-2 something new")
+			},
 			Crash: func(_ backend.Backend, h backend.Hold) {
 				unlock(h.(*hold).process)
 				unlock(h.(*hold).kernel)
@@ -42,8 +50,14 @@ func countLocks(t *testing.T, path string) int {
 	if err := unix.Stat(path, &st); err != nil {
 		t.Fatal(err)
 	}
-	dev := uint64(st.Dev)
-	return len(readKernelLocks()[inode{unix.Major(dev), unix.Minor(dev), st.Ino}])
+	return len(readKernelLocks()[inodeOf(st)])
+}
+
+func writeFile(t *testing.T, path, text string) {
+	t.Helper()
+	if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(text), 0o600)); err != nil {
+		t.Fatal(err)
+	}
 }
 
 func TestCancelledWaiterLeavesNoFiles(t *testing.T) {
@@ -148,14 +162,12 @@ func TestRemovedLockFileLetsNobodyIn(t *testing.T) {
 	mustRelease(t, h)
 }
 
-// TestWaiterNoticesAReplacedLockFile replaces the lock file while a waiter has it locked, and waits for a
-// detached lock to end.
+// TestWaiterNoticesAReplacedLockFile replaces the lock file while a waiter waits for a detached lock to end.
 func TestWaiterNoticesAReplacedLockFile(t *testing.T) {
 	b := newBackend(t)
 	detached := mustAcquire(t, b, backendtest.Detached(request("j", exclusive), time.Hour))
 	next := backendtest.Wait(t, b, request("j", exclusive))
 	path := filepath.Join(b.opts.Dir, "j.lock")
-	backendtest.Eventually(t, "the waiter has the lock file", func() bool { return countLocks(t, path) == 1 })
 	if err := os.Remove(path); err != nil {
 		t.Fatal(err)
 	}

@@ -14,7 +14,7 @@ func FuzzParseRecord(f *testing.F) {
 	s := &stored{Name: "j", Boot: "b", BootedAt: 5, LastAt: 7}
 	s.Fence, s.Last = 5, &record.Run{Host: "h", Start: -3, Result: &backend.Result{ExitCode: 1}}
 	f.Add(s.format())
-	if old, err := parseRecord(bytes.TrimSuffix(s.format(), []byte("0 0 "))); err != nil || old.Last == nil {
+	if old, err := parseRecord(bytes.TrimSuffix(s.format(), []byte("0 0 attributes 0 "))); err != nil || old.Last == nil {
 		f.Errorf("a record without the time of the last success: %+v, %v", old, err)
 	}
 	s.Holders = []record.Holder{{Token: "a", Mode: backendtest.Slots(3), Owner: backend.Owner{User: "x\n \"", PID: -1}, Expires: 77, Revoked: true}}

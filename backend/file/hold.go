@@ -10,8 +10,6 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/record"
 	"github.com/dlock/dlock/internal/boottime"
@@ -31,6 +29,7 @@ type hold struct {
 
 var (
 	_ backend.LossReporter = (*hold)(nil)
+	_ backend.Detacher     = (*hold)(nil)
 	_ backend.FileKeeper   = (*hold)(nil)
 )
 
@@ -59,9 +58,13 @@ func (h *hold) Renew(ctx context.Context) (backend.Lease, error) {
 		return backend.Lease{}, err
 	}
 	if d, name := h.lockFile(); !stillNamed(d, name, h.kernel) {
-		return backend.Lease{}, fmt.Errorf("%w: somebody removed or replaced the lock file %s/%s", backend.ErrLost, d.Name(), name)
+		return backend.Lease{}, lockFileReplaced(d.Name() + "/" + name)
 	}
 	return lease, nil
+}
+
+func lockFileReplaced(path string) error {
+	return fmt.Errorf("%w: somebody removed or replaced the lock file %s", backend.ErrLost, path)
 }
 
 // checkRecord returns an error if the record does not contain this holder, or if it was revoked.
@@ -71,7 +74,7 @@ func (h *hold) checkRecord(s *stored) error {
 	case i < 0:
 		return fmt.Errorf("%w: somebody changed the record %s/%s", backend.ErrLost, h.state.Name(), recordName)
 	case s.Holders[i].Revoked:
-		return backend.ErrRevoked
+		return backend.RevokedBy(s.Holders[i].RevokedBy)
 	}
 	return nil
 }
@@ -82,6 +85,11 @@ func (h *hold) KeepOpen() []*os.File { return []*os.File{h.process, h.kernel} }
 // Release removes this holder from the record, and then releases the kernel locks. If the record cannot be changed,
 // Release returns an error. The lock is free all the same, but the run is remembered as crashed.
 func (h *hold) Release(ctx context.Context, ran *backend.Result) error {
+	return h.Detach(ctx, 0, ran)
+}
+
+// Detach is like Release, but leaves a lease in the record. flock(1) does not see it.
+func (h *hold) Detach(ctx context.Context, left time.Duration, ran *backend.Result) error {
 	if h.stopWatching != nil {
 		h.stopWatching()
 	}
@@ -90,9 +98,9 @@ func (h *hold) Release(ctx context.Context, ran *backend.Result) error {
 	if h.kernel == nil {
 		return errReleased
 	}
-	err := lostIfMissing(h.change(ctx, func(s *stored) error { return s.Release(s.now, h.grant.Token, ran) }))
+	err := lostIfMissing(h.change(ctx, func(s *stored) error { return s.Detach(s.now, h.grant.Token, left, ran) }))
 	unlock(h.kernel)
-	h.removeProcessFile(h.grant.Token)
+	h.removeProcessFiles(processPrefix + h.grant.Token)
 	unlock(h.process)
 	h.close()
 	h.kernel = nil
@@ -112,7 +120,7 @@ func (h *hold) Lost() <-chan error {
 	h.lost = make(chan error, 1)
 	ctx, cancel := context.WithCancel(context.Background())
 	timer := time.AfterFunc(watchDelay, func() {
-		go h.flush()
+		go flush(h.open, recordName) // so a command that crashes the machine is remembered as a run
 		h.reportLoss(ctx)
 	})
 	h.stopWatching = func() {
@@ -141,17 +149,6 @@ func (h *hold) reportLoss(ctx context.Context) {
 	}
 }
 
-// flush writes the record to the disk. So a command that crashes the machine is remembered as a run, and
-// does not start again after the reboot. If it fails, the system writes the record within a minute.
-func (h *hold) flush() {
-	for _, name := range []string{recordName, "."} {
-		if f := h.open(name); f != nil {
-			_ = f.Sync()
-			f.Close()
-		}
-	}
-}
-
 // open opens a file beside the record for reading. It returns nil after the release.
 func (h *hold) open(name string) *os.File {
 	h.mu.Lock() // not while f.Sync runs, since a release must not wait for the disk
@@ -159,9 +156,5 @@ func (h *hold) open(name string) *os.File {
 	if h.kernel == nil {
 		return nil
 	}
-	fd, err := unix.Openat(h.state.fd(), name, unix.O_RDONLY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
-	if err != nil {
-		return nil
-	}
-	return os.NewFile(uintptr(fd), name)
+	return h.openForFlush(name)
 }

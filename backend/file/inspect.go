@@ -76,8 +76,16 @@ func (b *Backend) inspect(ctx context.Context, name string, kernel kernelLocks) 
 		if s.problem != nil {
 			status.Problems = append(status.Problems, s.problem.Error())
 		}
+		if p, err := l.readPeriod(); err != nil {
+			status.Problems = append(status.Problems, err.Error())
+		} else if p.serial != 0 {
+			status.Period = new(p.record())
+		}
 		return nil
 	})
+	if errors.Is(err, fs.ErrNotExist) { // Forget has just removed it
+		return free, nil
+	}
 	l.addForeign(&status, kernel)
 	return status, err
 }
@@ -136,9 +144,12 @@ func (b *Backend) hashedName(d *dir, base string) (string, bool) {
 		return "", false
 	}
 	defer sub.Close()
-	rec, err := (&lock{state: sub}).readRecord(recordName)
-	if err != nil || backend.CheckName(rec.Name) != nil || baseName(b.opts.Namespace, rec.Name) != base {
-		return "", false
+	l := &lock{state: sub}
+	var name string
+	if rec, err := l.readRecord(recordName); err == nil && rec.Name != "" {
+		name = rec.Name
+	} else if old, err := l.readLegacy(); err == nil {
+		name = old.Name
 	}
-	return rec.Name, true
+	return name, backend.CheckName(name) == nil && baseName(b.opts.Namespace, name) == base
 }

@@ -4,7 +4,6 @@ import (
 	"os/user"
 	"slices"
 	"strconv"
-	"strings"
 
 	"golang.org/x/sys/unix"
 
@@ -34,12 +33,20 @@ func (k kernelLocks) on(d *dir, name string) []kernelLock {
 	if unix.Fstatat(d.fd(), name, &st, unix.AT_SYMLINK_NOFOLLOW) != nil {
 		return nil
 	}
+	return k[inodeOf(st)]
+}
+
+func inodeOf(st unix.Stat_t) inode {
 	dev := uint64(st.Dev)
-	return k[inode{unix.Major(dev), unix.Minor(dev), uint64(st.Ino)}]
+	return inode{unix.Major(dev), unix.Minor(dev), uint64(st.Ino)}
 }
 
 // addForeign adds the other programs that hold the lock file or wait for it.
 func (l *lock) addForeign(s *backend.Status, kernel kernelLocks) {
+	locks := kernel.on(l.lockFile())
+	if len(locks) == 0 {
+		return
+	}
 	ours := map[int]bool{}
 	for _, h := range s.Holders {
 		ours[h.Owner.PID] = true
@@ -50,14 +57,19 @@ func (l *lock) addForeign(s *backend.Status, kernel kernelLocks) {
 	for _, pid := range l.processes(kernel) {
 		ours[pid] = true
 	}
-	for _, k := range kernel.on(l.lockFile()) {
-		switch {
-		case ours[k.pid]:
-		case k.waiting:
-			s.Waiters = append(s.Waiters, backend.Waiter{Owner: foreignOwner(k.pid), Mode: k.mode(), Waiting: -1})
-		default:
-			s.Holders = append(s.Holders, backend.Holder{Owner: foreignOwner(k.pid), Mode: k.mode(), Held: -1})
+	for _, k := range locks {
+		if !ours[k.pid] {
+			k.addTo(s)
 		}
+	}
+}
+
+// addTo adds the process to the holders or waiters, as another program.
+func (k kernelLock) addTo(s *backend.Status) {
+	if k.waiting {
+		s.Waiters = append(s.Waiters, backend.Waiter{Owner: foreignOwner(k.pid), Mode: k.mode(), Waiting: -1, Alive: true})
+	} else {
+		s.Holders = append(s.Holders, backend.Holder{Owner: foreignOwner(k.pid), Mode: k.mode(), Held: -1})
 	}
 }
 
@@ -67,17 +79,9 @@ func (l *lock) processes(kernel kernelLocks) (pids []int) {
 	if l.state == nil {
 		return nil
 	}
-	d, err := l.state.reopen()
-	if err != nil {
-		return nil
-	}
-	defer d.Close()
-	names, _ := d.Readdirnames(-1)
-	for _, name := range names {
-		if strings.HasPrefix(name, processPrefix) {
-			for _, k := range kernel.on(l.state, name) {
-				pids = append(pids, k.pid)
-			}
+	for _, name := range l.processFiles() {
+		for _, k := range kernel.on(l.state, name) {
+			pids = append(pids, k.pid)
 		}
 	}
 	return pids

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"slices"
+	"strings"
 
 	"golang.org/x/sys/unix"
 
@@ -24,7 +26,16 @@ type lock struct {
 func (b *Backend) open(name string) (*lock, error) { return b.openLock(name, false) }
 
 // create opens a lock, and creates its directories if they are missing.
-func (b *Backend) create(name string) (*lock, error) { return b.openLock(name, true) }
+func (b *Backend) create(name string) (*lock, error) {
+	for tries := 1; ; tries++ {
+		if l, err := b.openLock(name, true); !errors.Is(err, fs.ErrNotExist) || tries == maxRemovals {
+			return l, err
+		}
+	}
+}
+
+// maxRemovals is how often in a row Forget may remove the files of a lock while a request opens them.
+const maxRemovals = 100
 
 func (b *Backend) openLock(name string, create bool) (*lock, error) {
 	if err := backend.CheckName(name); err != nil {
@@ -40,6 +51,7 @@ func (b *Backend) openLock(name string, create bool) (*lock, error) {
 	if err != nil {
 		return nil, err
 	}
+	b.keepFromCleaner(d)
 	l := &lock{name: name, namespace: b.opts.Namespace, base: baseName(b.opts.Namespace, name), dir: d}
 	if l.state, err = d.openSub(l.base+stateSuffix, create); err != nil {
 		d.Close()
@@ -76,20 +88,45 @@ func (l *lock) queueFile() (*dir, string) { return l.state, queueName }
 // processFile returns the directory and the name of the file that shows whether a process lives.
 func (l *lock) processFile(token string) (*dir, string) { return l.state, processPrefix + token }
 
-// removeProcessFile removes the process file of a token. Only the process with the mutex may do so.
-func (l *lock) removeProcessFile(token string) {
-	if isToken(token) {
-		_ = unix.Unlinkat(l.state.fd(), processPrefix+token, 0)
+// splitProcessFile returns the two parts of the name of a process file, or false for another name.
+func splitProcessFile(name string) (prefix, token string, ok bool) {
+	word, token, _ := strings.Cut(name, "-")
+	prefix = word + "-"
+	return prefix, token, (prefix == processPrefix || prefix == legacyProcessPrefix) && isToken(token)
+}
+
+// processFiles returns the names of all process files.
+func (l *lock) processFiles() []string {
+	d, err := l.state.reopen()
+	if err != nil {
+		return nil
+	}
+	defer d.Close()
+	names, _ := d.Readdirnames(-1)
+	return slices.DeleteFunc(names, func(name string) bool {
+		_, _, ok := splitProcessFile(name)
+		return !ok
+	})
+}
+
+// removeProcessFiles removes process files. Only the process with the mutex may remove those of others.
+func (l *lock) removeProcessFiles(names ...string) {
+	for _, name := range names {
+		if _, _, ok := splitProcessFile(name); ok {
+			_ = l.state.remove(name)
+		}
 	}
 }
 
 // alive reports whether a process has the process file of this token locked.
-func (l *lock) alive(token string) bool {
+func (l *lock) alive(token string) bool { return l.locked(processPrefix, token) }
+
+// locked is like alive, for the process files of any release.
+func (l *lock) locked(prefix, token string) bool {
 	if !isToken(token) {
 		return false // somebody edited the record
 	}
-	d, name := l.processFile(token)
-	f, err := d.openFile(name, unix.O_RDONLY)
+	f, err := l.state.openFile(prefix+token, unix.O_RDONLY)
 	if err != nil {
 		return !errors.Is(err, fs.ErrNotExist) // in doubt, somebody has the lock
 	}

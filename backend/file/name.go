@@ -14,11 +14,13 @@ const (
 	lockSuffix  = ".lock"
 	stateSuffix = ".dlock"
 
-	recordName    = "record"
-	spareName     = "record.spare"
-	mutexName     = "mutex"
-	queueName     = "queue"
-	processPrefix = "process-"
+	recordName      = "record"
+	spareName       = "record.spare"
+	periodName      = "period"
+	periodSpareName = "period.spare"
+	mutexName       = "mutex"
+	queueName       = "queue"
+	processPrefix   = "process-"
 )
 
 // maxBase is the longest name of a file without its suffix.
@@ -32,6 +34,11 @@ func baseName(namespace, name string) string {
 	if namespace != "" {
 		base = backend.Escape(namespace, plain) + "+" + base
 	}
+	return shorten(base)
+}
+
+// shorten replaces the end of a name that is too long by its hash.
+func shorten(base string) string {
 	if len(base) <= maxBase {
 		return base
 	}

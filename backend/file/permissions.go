@@ -3,10 +3,20 @@ package file
 import (
 	"errors"
 	"os"
+	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
 )
+
+// filePerm returns the permissions of a new file, before the umask. In a sticky directory such as /var/lock, other
+// users may read a lock file, so that their flock(1) works as if flock had created it.
+func (d *dir) filePerm(name string) uint32 {
+	if d.sticky && strings.HasSuffix(name, lockSuffix) {
+		return 0o644
+	}
+	return d.perm & 0o666
+}
 
 // setPermissions gives a file of this user in a shared directory the permissions that others need,
 // whatever the umask is. The file may be new, or the process that created it was killed before it could do

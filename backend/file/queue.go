@@ -2,11 +2,9 @@ package file
 
 import (
 	"cmp"
+	"encoding/json"
 	"errors"
-	"io"
-	"os"
 	"slices"
-	"strings"
 
 	"golang.org/x/sys/unix"
 
@@ -26,7 +24,7 @@ func (a *acquisition) lockProcessFile() (err error) {
 
 func (a *acquisition) unlockProcessFile() {
 	if a.process != nil {
-		a.removeProcessFile(a.req.Token)
+		a.removeProcessFiles(processPrefix + a.req.Token)
 		unlock(a.process)
 		a.process = nil
 	}
@@ -57,60 +55,42 @@ func (a *acquisition) showWaiter() error {
 // caller has the mutex.
 func (l *lock) waiters(s *stored) []backend.Waiter {
 	waiters, dead := l.readWaiters(s)
-	for _, token := range dead {
-		l.removeProcessFile(token)
-	}
+	l.removeProcessFiles(dead...)
 	return waiters
 }
 
-// readWaiters returns the waiters in order, and the tokens of processes that have died.
+// readWaiters returns the waiters in order, and the files of processes that have died.
 func (l *lock) readWaiters(s *stored) (waiters []backend.Waiter, dead []string) {
-	d, err := l.state.reopen()
-	if err != nil {
-		return nil, nil
-	}
-	defer d.Close()
 	var found []record.Waiter
-	names, _ := d.Readdirnames(-1)
-	for _, name := range names {
-		token, ok := strings.CutPrefix(name, processPrefix)
-		if !ok {
-			continue
-		}
-		if !l.alive(token) {
-			dead = append(dead, token)
+	for _, name := range l.processFiles() {
+		prefix, token, _ := splitProcessFile(name)
+		if !l.locked(prefix, token) {
+			dead = append(dead, name)
 			continue
 		}
 		holds := func(h record.Holder) bool { return h.Token == token }
-		if w, ok := l.readWaiter(name); ok && !slices.ContainsFunc(s.Holders, holds) {
+		if w, ok := l.readWaiter(prefix, token); ok && !slices.ContainsFunc(s.Holders, holds) {
 			found = append(found, w)
 		}
 	}
 	slices.SortFunc(found, func(a, b record.Waiter) int { return cmp.Compare(a.Since, b.Since) })
 	for _, w := range found {
-		waiters = append(waiters, w.Status(s.now))
+		status := w.Status(s.now)
+		status.Alive = true
+		waiters = append(waiters, status)
 	}
 	return waiters, dead
 }
 
 // readWaiter reads a process file. The file of a holder that did not have to wait is empty.
-func (l *lock) readWaiter(name string) (w record.Waiter, ok bool) {
-	f, err := l.state.openFile(name, unix.O_RDONLY)
-	if err != nil {
-		return w, false
+func (l *lock) readWaiter(prefix, token string) (w record.Waiter, ok bool) {
+	data, err := l.read(prefix + token)
+	switch {
+	case err != nil:
+	case prefix == legacyProcessPrefix:
+		err = json.Unmarshal(data, &w)
+	default:
+		err = decode(string(data), &w, (*codec).waiter)
 	}
-	defer f.Close()
-	data, err := readAll(f)
-	return w, err == nil && decode(string(data), &w, (*codec).waiter) == nil && w.Mode.Valid()
-}
-
-// readAll reads a file whose size does not change. It reads no more than one byte above maxRecord.
-func readAll(f *os.File) ([]byte, error) {
-	info, err := f.Stat()
-	if err != nil {
-		return nil, err
-	}
-	data := make([]byte, min(info.Size(), maxRecord+1))
-	n, err := io.ReadFull(f, data)
-	return data[:n], err
+	return w, err == nil && w.Mode.Valid()
 }

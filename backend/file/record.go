@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"strconv"
+	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -16,11 +16,7 @@ import (
 	"github.com/dlock/dlock/internal/boottime"
 )
 
-const (
-	recordHeader  = "dlock-record-" // followed by the version
-	recordVersion = 1
-	maxRecord     = 8 << 20 // a longer file was not written by dlock
-)
+var recordFormat = fileFormat{kind: "record", version: 1}
 
 // stored is the content of a record file.
 type stored struct {
@@ -32,9 +28,13 @@ type stored struct {
 	LastAt  record.Time // start of the last run on the wall clock, if that run began before this boot
 	Written record.Time // when the record was written, or 0 if an older dlock wrote it
 
+	unknown []attribute  // of later releases
+	rest    string       // likewise
+	legacy  legacyRecord // as it was read. Holders includes its holders
+
 	now     record.Time // when the record was read
 	problem error       // why the file could not be used, or nil
-	dead    []string    // tokens of holders whose process has died
+	dead    []string    // process files of holders whose process has died
 }
 
 // now returns the time since the machine booted.
@@ -44,9 +44,7 @@ func now() record.Time { return record.Time(boottime.Now() / boottime.Instant(10
 // edit returns an error.
 func (l *lock) change(ctx context.Context, edit func(*stored) error) error {
 	return l.withMutex(ctx, unix.LOCK_EX, func(s *stored) error {
-		for _, token := range s.dead {
-			l.removeProcessFile(token)
-		}
+		l.removeProcessFiles(s.dead...)
 		if err := edit(s); err != nil {
 			return err
 		}
@@ -107,10 +105,13 @@ func (l *lock) load() (*stored, error) {
 	s.RemoveCrashed(func(h record.Holder) bool {
 		crashed := h.Expires == 0 && !l.alive(h.Token)
 		if crashed {
-			s.dead = append(s.dead, h.Token)
+			s.dead = append(s.dead, processPrefix+h.Token)
 		}
 		return crashed
 	})
+	if err := l.addLegacy(s); err != nil {
+		return nil, err
+	}
 	s.Expire(s.now)
 	return s, nil
 }
@@ -118,55 +119,48 @@ func (l *lock) load() (*stored, error) {
 // readRecord reads a record file. A missing file is an empty record. The error is errDamaged for a file
 // that dlock has not written completely.
 func (l *lock) readRecord(name string) (*stored, error) {
-	f, err := l.state.openFile(name, unix.O_RDONLY)
+	data, err := l.read(name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return &stored{}, nil
 	}
 	if err != nil {
 		return nil, err
 	}
-	defer f.Close()
-	data, err := readAll(f)
-	if err != nil {
-		return nil, failed("record", err)
-	}
 	return parseRecord(data)
 }
 
 // parseRecord reads the content of a record file.
 func parseRecord(data []byte) (*stored, error) {
-	rest, ours := strings.CutPrefix(string(data), recordHeader)
-	text, rest, _ := strings.Cut(rest, " ")
-	version, err := strconv.Atoi(text)
-	if !ours || err != nil || version < 1 || len(data) > maxRecord {
-		return nil, errDamaged
-	}
-	if version > recordVersion {
-		return nil, unavailable("the record has version %d, since a later version of dlock wrote it; upgrade this one", version)
-	}
 	s := &stored{}
-	if err := decode(rest, s, (*codec).stored); err != nil {
+	if err := parse(recordFormat, data, s, (*codec).stored); err != nil {
 		return nil, err
 	}
+	tokens := map[string]bool{}
 	for _, h := range s.Holders {
-		if !h.Mode.Valid() || h.Token == "" {
-			return nil, errDamaged
-		}
+		tokens[h.Token] = true
+	}
+	if slices.ContainsFunc(s.Holders, impossible) || len(tokens) < len(s.Holders) {
+		return nil, errDamaged
 	}
 	return s, nil
 }
 
-// format returns the content of a record file.
-func (s *stored) format() []byte {
-	header := fmt.Sprintf("%s%d ", recordHeader, recordVersion)
-	return append([]byte(header), encode(s, (*codec).stored)...)
+// impossible reports whether dlock cannot have written this holder.
+func impossible(h record.Holder) bool {
+	return !h.Mode.Valid() || h.Token == "" || strings.HasPrefix(h.Token, runPrefix)
 }
+
+// format returns the content of a record file.
+func (s *stored) format() []byte { return format(recordFormat, s, (*codec).stored) }
 
 // store makes s the record. The first record of a lock follows an empty one, which becomes the spare file. Otherwise
 // the next change, such as the release, would need space on the disk.
-func (l *lock) store(s *stored) error {
+func (l *lock) store(s *stored) (err error) {
+	if s.Holders, err = l.storeLegacy(s); err != nil {
+		return err
+	}
 	if s.BootedAt == 0 {
-		if err := l.replaceRecord((&stored{}).format()); err != nil {
+		if err := l.replace(recordName, spareName, (&stored{}).format()); err != nil {
 			return err
 		}
 	}
@@ -175,32 +169,5 @@ func (l *lock) store(s *stored) error {
 	if len(data) > maxRecord {
 		return unavailable("the record is full: %d holders are too many", len(s.Holders))
 	}
-	return l.replaceRecord(data)
-}
-
-// replaceRecord writes the spare file, and then the two files exchange their names. So a process that is killed leaves
-// the old record or the new one.
-//
-// Replacing the record by a new file each time would be slower: ext4 then writes the new file to the
-// disk at once, which takes 0.2 ms instead of 0.02 ms.
-func (l *lock) replaceRecord(data []byte) error {
-	if err := l.writeSpare(data); err != nil {
-		return failed("record", err)
-	}
-	if err := exchange(l.state.fd(), spareName, recordName); err != nil {
-		return failed("record", &fs.PathError{Op: "rename", Path: l.state.Name() + "/" + spareName, Err: err})
-	}
-	return nil
-}
-
-func (l *lock) writeSpare(data []byte) error {
-	f, err := l.state.openFile(spareName, unix.O_WRONLY|unix.O_CREAT)
-	if err != nil {
-		return err
-	}
-	_, err = f.WriteAt(data, 0)
-	if err == nil {
-		err = f.Truncate(int64(len(data)))
-	}
-	return errors.Join(err, f.Close())
+	return l.replace(recordName, spareName, data)
 }

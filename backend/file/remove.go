@@ -6,40 +6,40 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
-	"strings"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/backend/record"
 )
 
 var _ backend.Forgetter = (*Backend)(nil)
 
 // Forget removes the files of a lock that nobody holds or waits for. A process that takes the lock at
-// this moment gets an error.
+// this moment creates them again.
 func (b *Backend) Forget(ctx context.Context, name string) error {
 	l, err := b.open(name)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	} else if err != nil {
-		return err
+	if err == nil {
+		defer l.close()
+		err = l.withMutex(ctx, unix.LOCK_EX, l.removeUnused)
 	}
-	defer l.close()
-	return l.withMutex(ctx, unix.LOCK_EX, func(s *stored) error {
-		err := error(errWouldBlock)
-		if len(s.Holders) == 0 {
-			err = l.removeUnused()
-		}
-		if errors.Is(err, errWouldBlock) {
-			err = fmt.Errorf("%w: somebody holds or waits for it", backend.ErrInvalid)
-		}
-		return err
-	})
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil
+	case errors.Is(err, errWouldBlock):
+		return fmt.Errorf("%w: somebody holds or waits for it", backend.ErrInvalid)
+	}
+	return err
 }
 
-// removeUnused removes the files of the lock. The error is errWouldBlock if a process has the kernel lock
-// or waits for it.
-func (l *lock) removeUnused() error {
+// removeUnused removes the files of the lock. The error is errWouldBlock if the lock is held or waited for.
+func (l *lock) removeUnused(s *stored) error {
+	if len(s.Holders) > 0 || len(l.waiters(s)) > 0 {
+		return errWouldBlock
+	}
+	if _, err := l.readPeriod(); err != nil { // it may have a newer format
+		return err
+	}
 	for _, file := range []func() (*dir, string){l.queueFile, l.lockFile} {
 		d, name := file()
 		f, err := tryFlock(d, name, unix.LOCK_EX)
@@ -48,32 +48,33 @@ func (l *lock) removeUnused() error {
 		}
 		defer unlock(f)
 	}
+	if err := l.state.remove(periodName, periodSpareName); err != nil {
+		return err
+	}
+	if s.Fence > uint64(wallClock()) { // the clock was set back, so it cannot supply the next fencing token
+		s.Record = record.Record{Fence: s.Fence}
+		return l.store(s)
+	}
 	return l.removeFiles()
 }
 
+// removeFiles removes the mutex last, since others may use the lock again from then on.
 func (l *lock) removeFiles() error {
-	entries, err := l.state.Readdirnames(-1)
-	if err != nil {
-		return failed("lock directory", err)
+	if err := l.state.remove(slices.Concat(l.processFiles(), []string{recordName, spareName, queueName, legacyRecordName, legacyQueueName})...); err != nil {
+		return err
 	}
-	for _, entry := range entries {
-		if !isOurs(entry) {
-			continue
-		}
-		if err := unix.Unlinkat(l.state.fd(), entry, 0); err != nil {
-			return failed("lock file", &fs.PathError{Op: "remove", Path: l.state.Name() + "/" + entry, Err: err})
-		}
-	}
-	err = unix.Unlinkat(l.dir.fd(), l.base+stateSuffix, unix.AT_REMOVEDIR)
 	d, name := l.lockFile()
 	var st unix.Stat_t
-	if unix.Fstatat(d.fd(), name, &st, unix.AT_SYMLINK_NOFOLLOW) == nil && st.Size > 0 {
-		return err // the lock file contains data of another program
+	if unix.Fstatat(d.fd(), name, &st, unix.AT_SYMLINK_NOFOLLOW) == nil && st.Size == 0 { // else it has another program's data
+		if err := d.remove(name); err != nil {
+			return err
+		}
 	}
-	return errors.Join(err, unix.Unlinkat(d.fd(), name, 0))
-}
-
-// isOurs reports whether dlock creates files of this name in the NAME.dlock directory.
-func isOurs(name string) bool {
-	return slices.Contains([]string{recordName, spareName, mutexName, queueName}, name) || strings.HasPrefix(name, processPrefix)
+	if err := l.state.remove(mutexName); err != nil {
+		return err
+	}
+	if err := unix.Unlinkat(d.fd(), l.base+stateSuffix, unix.AT_REMOVEDIR); err != nil && !errors.Is(err, unix.ENOTEMPTY) {
+		return failed("lock directory", &fs.PathError{Op: "remove", Path: l.state.Name(), Err: err})
+	}
+	return nil
 }

@@ -44,7 +44,7 @@ func refuseMagic(magic uint32, path string) error {
 		return nil
 	}
 	return unavailable(
-		"lock directory: %s is on a network file system (%s), where a kernel lock may not reach other hosts; use a local directory, or accept that with file://%s?network=ok", path, name, path)
+		"lock directory: %s is on a network file system (%s), where a kernel lock may not reach other hosts; use a local directory, or accept that with --backend %s", path, name, networkURL(path))
 }
 
 // exchange exchanges the names of two files. If name does not exist, or if the file system cannot

@@ -36,7 +36,7 @@ func (d *dir) privateTo() string {
 	case m.kind == "overlay", container && m.point == "/":
 		return "this container"
 	case strings.Contains(m.root, "/systemd-private-"):
-		return "this systemd service (PrivateTmp)"
+		return privateTmp
 	case strings.Contains(m.root, "~empty-dir/"), m.kind == "tmpfs" && (container || users != firstUsers):
 		return "this container or pod"
 	}

@@ -2,28 +2,71 @@ package file
 
 import (
 	"context"
+	"errors"
+	"io/fs"
 	"path/filepath"
+	"sync"
 	"time"
 
 	"github.com/fsnotify/fsnotify"
 	"golang.org/x/sys/unix"
+
+	"github.com/dlock/dlock/backend/contend"
 )
 
 // Wait waits in the kernel until this request is the first in the queue, and then for the lock file.
 // After that only holders without a kernel lock can be in the way: those of detached locks and of
 // slots. For them, Wait waits until the record changes.
 func (a *acquisition) Wait(ctx context.Context) (err error) {
-	if a.queue != nil && a.kernel != nil {
+	switch {
+	case a.memory.vanished:
+		return a.memory.outlast(ctx)
+	case len(a.obstacles) > 0:
 		return a.waitForChange(ctx)
+	case a.queue == nil:
+		err = a.waitInQueue(ctx)
 	}
-	if a.queue == nil {
-		d, name := a.queueFile()
-		if a.queue, err = waitFlock(ctx, d, name, unix.LOCK_EX); err != nil {
-			return err
+	if a.queue != nil {
+		d, name := a.lockFile()
+		a.kernel, err = waitFlock(ctx, d, name, flockMode(a.req.Mode))
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil // Try creates the directories again
+	}
+	return err
+}
+
+// waitInQueue waits for the queue file. The kernel does not report that the first waiter is suspended, so another
+// goroutine looks now and then. If that ends the wait, there is neither an error nor a queue file.
+func (a *acquisition) waitInQueue(ctx context.Context) error {
+	d, name := a.queueFile()
+	queue, err := d.openFile(name, d.lockFlags()|unix.O_CREAT)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	var watcher sync.WaitGroup
+	watcher.Go(func() {
+		defer cancel()
+		// The first pause keeps quick hand-overs free of this work. In a long queue, most waiters look rarely.
+		for pause := 100 * time.Millisecond; contend.Sleep(ctx, pause) == nil; pause = time.Second + time.Duration(min(a.ahead, 90))*100*time.Millisecond {
+			if a.checkDirectories() != nil || !stillNamed(d, name, queue) || a.passStalled(ctx) {
+				return
+			}
 		}
+	})
+	err = flockContext(ctx, queue, unix.LOCK_EX)
+	ended := ctx.Err() != nil
+	cancel()
+	watcher.Wait()
+	if err == nil && stillNamed(d, name, queue) {
+		a.queue = queue
+		return nil
 	}
-	d, name := a.lockFile()
-	a.kernel, err = waitFlock(ctx, d, name, a.how())
+	unlock(queue)
+	if ended {
+		return nil
+	}
 	return err
 }
 
@@ -92,7 +135,7 @@ func (w *watch) relay() {
 			if !ok {
 				return
 			}
-			if filepath.Base(event.Name) != recordName {
+			if name := filepath.Base(event.Name); name != recordName && name != legacyRecordName {
 				continue
 			}
 		case _, ok := <-w.watcher.Errors: // after an overflow, for example, an event may be missing

@@ -1,10 +1,9 @@
-package file
+package kernellock
 
 import (
 	"context"
 	"errors"
 	"os"
-	"os/signal"
 	"runtime"
 	"sync"
 	"sync/atomic"
@@ -15,12 +14,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// flockContext waits for the kernel lock on f. If ctx ends first, it returns the context's cause. It
-// calls flock(2) once, on a separate thread, so that the kernel keeps the order of the waiters.
-func flockContext(ctx context.Context, f *os.File, how int) error {
-	if err := flock(f, how|unix.LOCK_NB); !errors.Is(err, errWouldBlock) {
-		return err
-	}
+// block makes the call once, on a separate thread, so that the kernel keeps the order of the waiters.
+func (c Call) block(ctx context.Context, how int) error {
 	var stop atomic.Bool
 	thread := make(chan int, 1)
 	done := make(chan error, 1)
@@ -28,7 +23,7 @@ func flockContext(ctx context.Context, f *os.File, how int) error {
 		runtime.LockOSThread()
 		defer runtime.UnlockOSThread()
 		thread <- unix.Gettid()
-		done <- flockUntil(&stop, f, how)
+		done <- c.until(&stop, how)
 	}()
 	select {
 	case err := <-done:
@@ -37,14 +32,20 @@ func flockContext(ctx context.Context, f *os.File, how int) error {
 	}
 	stop.Store(true)
 	if err := interrupt(<-thread, done); err == nil {
-		_ = unix.Flock(int(f.Fd()), unix.LOCK_UN) // flock(2) got the lock at this moment
+		_ = c(unix.LOCK_UN) // the call got the lock at this moment
 	}
 	return context.Cause(ctx)
 }
 
-func flockUntil(stop *atomic.Bool, f *os.File, how int) error {
+func (c Call) until(stop *atomic.Bool, how int) error {
+	var set, old unix.Sigset_t
+	const bits = 8 * int(unsafe.Sizeof(set.Val[0]))
+	set.Val[int(wakeUp-1)/bits] = 1 << (int(wakeUp-1) % bits)
+	if unix.PthreadSigmask(unix.SIG_UNBLOCK, &set, &old) == nil { // our parent may have blocked all signals
+		defer unix.PthreadSigmask(unix.SIG_SETMASK, &old, nil)
+	}
 	for {
-		err := unix.Flock(int(f.Fd()), how)
+		err := c(how)
 		if !errors.Is(err, unix.EINTR) || stop.Load() {
 			return err
 		}
@@ -68,10 +69,13 @@ func interrupt(thread int, done <-chan error) error {
 // wakeUp is a real-time signal that neither Go nor the C library uses.
 const wakeUp = syscall.Signal(40)
 
+// WakeUp is the signal that cancels a wait. Go handles it in each Go program. Code that may be linked into a C program
+// must pass it to signal.Notify first.
+var WakeUp os.Signal = wakeUp
+
 // interruptible makes wakeUp a signal that interrupts system calls. Go installs its handlers with
 // SA_RESTART, so the kernel would continue flock(2). This function removes that flag from Go's handler.
 var interruptible = sync.OnceFunc(func() {
-	signal.Notify(make(chan os.Signal, 1), wakeUp)
 	// The kernel's struct sigaction starts with these two fields.
 	var action struct {
 		handler, flags uintptr
@@ -84,6 +88,6 @@ var interruptible = sync.OnceFunc(func() {
 		_, _, errno = unix.RawSyscall6(unix.SYS_RT_SIGACTION, uintptr(wakeUp), uintptr(unsafe.Pointer(&action)), 0, sigsetSize, 0, 0)
 	}
 	if errno != 0 {
-		panic("file: rt_sigaction: " + errno.Error())
+		panic("kernellock: rt_sigaction: " + errno.Error())
 	}
 })

@@ -1,0 +1,101 @@
+package file
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"strconv"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/dlock/dlock/backend"
+)
+
+var _ backend.PeriodStore = (*Backend)(nil)
+
+var periodFormat = fileFormat{kind: "period", version: 1}
+
+// period is the content of a period file.
+type period struct {
+	serial uint64 // grows with each change; 0 if nothing is stored
+	text   string
+	rest   string // fields of later releases
+}
+
+func (c *codec) period(p *period) {
+	number(c, &p.serial)
+	quoted(c, &p.text)
+	c.rest(&p.rest)
+}
+
+// record returns the period with the time of day, since it must outlast a reboot.
+func (p period) record() backend.PeriodRecord {
+	r := backend.PeriodRecord{Now: time.Now().Round(0)}
+	if p.serial != 0 {
+		r.Text, r.Version = []byte(p.text), strconv.FormatUint(p.serial, 10)
+	}
+	return r
+}
+
+// readPeriod reads the period file. One that is missing or damaged is empty. The caller has the mutex.
+func (l *lock) readPeriod() (p period, err error) {
+	data, err := l.read(periodName)
+	if err == nil {
+		err = parse(periodFormat, data, &p, (*codec).period)
+	}
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, errDamaged) {
+		return period{}, nil
+	}
+	return p, err
+}
+
+// LoadPeriod reads the period file of a lock.
+func (b *Backend) LoadPeriod(ctx context.Context, name string) (backend.PeriodRecord, error) {
+	var p period
+	l, err := b.open(name)
+	if err == nil {
+		defer l.close()
+		err = l.view(ctx, func(*stored) (err error) {
+			p, err = l.readPeriod()
+			return err
+		})
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		err = nil
+	}
+	return p.record(), err
+}
+
+// SwapPeriod replaces the period file if it is unchanged, and writes it to the disk. So a job that crashes the
+// machine does not start again after the reboot.
+func (b *Backend) SwapPeriod(ctx context.Context, name string, old backend.PeriodRecord, text []byte, _ time.Duration) (swapped bool, err error) {
+	if len(text) > backend.MaxPeriodSize {
+		return false, fmt.Errorf("%w period: %d bytes long, at most %d are allowed", backend.ErrInvalid, len(text), backend.MaxPeriodSize)
+	}
+	l, err := b.create(name)
+	if err != nil {
+		return false, err
+	}
+	defer l.close()
+	err = l.withMutex(ctx, unix.LOCK_EX, func(*stored) error {
+		p, err := l.readPeriod()
+		if err != nil || p.record().Version != old.Version {
+			return err
+		}
+		if p.serial == 0 { // creates the spare file, as in store
+			if err := l.replace(periodName, periodSpareName, format(periodFormat, &p, (*codec).period)); err != nil {
+				return err
+			}
+		}
+		p.serial, p.text = max(p.serial+1, uint64(wallClock())), string(text)
+		err = l.replace(periodName, periodSpareName, format(periodFormat, &p, (*codec).period))
+		swapped = err == nil
+		return err
+	})
+	if swapped { // without the mutex, since others must not wait for the disk
+		flush(l.openForFlush, periodName)
+	}
+	return swapped, err
+}
