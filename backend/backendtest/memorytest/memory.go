@@ -58,12 +58,22 @@ func (s *Server) Open(namespace string) backend.Backend {
 	if s.Room == 0 {
 		docs = struct{ record.Store }{docs}
 	}
-	return record.NewEngine(docs, func() backend.Limits {
+	return client{namespace: namespace, Engine: record.NewEngine(docs, func() backend.Limits {
 		return backend.Limits{
 			Kind: "memory", Address: "memory://", Modes: backend.AllModes,
 			MinTTL: time.Second, MaxTTL: 24 * time.Hour, NoDetached: s.NoDetached,
 		}
-	})
+	})}
+}
+
+type client struct {
+	*record.Engine
+	namespace string
+}
+
+// Locate implements backend.Locator.
+func (c client) Locate(name string) []backend.Location {
+	return []backend.Location{{What: "key", Value: c.namespace + "/" + name, Source: "namespace"}}
 }
 
 // Requests returns the number of requests so far.
