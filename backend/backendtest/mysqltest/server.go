@@ -1,4 +1,5 @@
-// Package mysqltest starts real MariaDB servers for tests. They may have any options, and a clock
+// Package mysqltest starts real servers for tests: MySQL if its mysqld comes first on PATH, and otherwise MariaDB.
+// They may have any options, and a clock
 // that the test sets. They end with the test.
 package mysqltest
 
@@ -34,7 +35,7 @@ const (
 // install is the command to type if the server is missing.
 const install = "apt-get install mariadb-server"
 
-// Server is one mariadbd on a loopback port and a Unix socket.
+// Server is one server on a loopback port and a Unix socket.
 type Server struct {
 	*daemon.Daemon // since the last start
 
@@ -98,26 +99,21 @@ func dir(t testing.TB) string {
 	return d
 }
 
-// install creates the data directory. It copies one that is kept, since mariadb-install-db takes
+// install creates the data directory. It copies one that is kept, since a new one takes
 // seconds.
 func (s *Server) install() {
 	s.t.Helper()
-	program := daemon.Find(s.t, "mariadb-install-db", install)
-	version, err := exec.Command(daemon.Find(s.t, "mariadbd", install), "--version").Output()
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	empty := daemon.Cached(s.t, fmt.Sprintf("mariadb-%x", sha256.Sum256(version)), func(path string) error {
-		args := append(common(path), "--auth-root-authentication-method=normal", "--skip-test-db", "--innodb-log-file-size=8M")
-		if out, err := exec.Command(program, args...).CombinedOutput(); err != nil {
-			return fmt.Errorf("mariadb-install-db: %w\n%s", err, out)
+	f := findFlavor(s.t)
+	empty := daemon.Cached(s.t, fmt.Sprintf("%s-%x", f.name, sha256.Sum256(f.version)), func(path string) error {
+		if out, err := exec.Command(f.installer, append(common(path), f.installArgs...)...).CombinedOutput(); err != nil {
+			return fmt.Errorf("%s: %w\n%s", f.installer, err, out)
 		}
 		return nil
 	})
 	if err := os.CopyFS(s.file("data"), os.DirFS(empty)); err != nil {
 		s.t.Fatal(err)
 	}
-	users := fmt.Sprintf("CREATE DATABASE IF NOT EXISTS d;\nCREATE OR REPLACE USER %s@'%%' IDENTIFIED BY '%s';\nGRANT ALL ON *.* TO %s@'%%' WITH GRANT OPTION;\n",
+	users := fmt.Sprintf("CREATE DATABASE IF NOT EXISTS d;\nCREATE USER IF NOT EXISTS %s@'%%' IDENTIFIED BY '%s';\nGRANT ALL ON *.* TO %s@'%%' WITH GRANT OPTION;\n",
 		User, Password, User)
 	if err := os.WriteFile(s.file("init.sql"), []byte(users), 0o600); err != nil {
 		s.t.Fatal(err)
@@ -140,12 +136,13 @@ var errPortTaken = errors.New("mariadbd: the port is taken")
 // launch starts the process and waits until it answers.
 func (s *Server) launch() error {
 	s.t.Helper()
-	program := daemon.Find(s.t, "mariadbd", install)
+	f := findFlavor(s.t)
+	program := f.server
 	args := slices.Concat(common(s.file("data")), []string{
 		"--tmpdir=" + s.Dir, "--port=" + strconv.Itoa(s.Port), "--bind-address=127.0.0.1", "--socket=" + s.Socket(), "--pid-file=" + s.file("pid"),
-		"--init-file=" + s.file("init.sql"), "--skip-name-resolve", "--innodb-log-file-size=8M", "--innodb-buffer-pool-size=16M",
-		"--max-connections=2000", "--performance-schema=OFF", "--aria-pagecache-buffer-size=1M", "--key-buffer-size=1M",
-	}, s.args)
+		"--init-file=" + s.file("init.sql"), "--skip-name-resolve", "--innodb-buffer-pool-size=16M",
+		"--max-connections=2000", "--performance-schema=OFF", "--key-buffer-size=1M",
+	}, f.args, s.args)
 	if s.clock != nil {
 		program, args = s.clock.Under(program, args)
 	}
