@@ -3,9 +3,7 @@ package mysql
 import (
 	"context"
 	"errors"
-	"fmt"
 	"math/rand/v2"
-	"slices"
 	"time"
 
 	"github.com/dlock/dlock/backend"
@@ -24,9 +22,11 @@ type acquisition struct {
 	req  backend.Request
 	lock lockID
 
-	s       *session    // nil before the first Try
-	seen    *state      // the lock at the last look
-	waiting record.Time // when the wait began, on the server's clock
+	s       *session         // nil before the first Try
+	seen    *state           // the lock at the last look
+	newest  uint64           // the highest version of the row that it has seen
+	lost    contend.LastSeen // the holders of a row that has vanished
+	waiting record.Time      // when the wait began, on the server's clock
 
 	maybeTaken bool       // a Try that failed may have taken the lock
 	abandoned  []*session // closed connections whose last statement may still run
@@ -56,7 +56,7 @@ func (a *acquisition) Try(ctx context.Context) (backend.Hold, error) {
 		case !collided(err):
 			return hold, err
 		}
-		if contend.Sleep(ctx, time.Millisecond+rand.N(10*time.Millisecond)) != nil {
+		if contend.Sleep(ctx, time.Millisecond+rand.N(10*time.Millisecond+a.b.clock().Sub(began)/4)) != nil {
 			return nil, &backend.BusyError{} // ctx has ended, so nobody reads the holders
 		}
 	}
@@ -100,13 +100,15 @@ func (a *acquisition) take(ctx context.Context) (backend.Hold, error) {
 			return nil, err
 		}
 		claim := record.Claim{
-			Token: a.req.Token, Mode: a.req.Mode, Owner: a.req.Owner, TTL: a.req.TTL, Leased: !a.locksRow(), Seed: max(uint64(st.now), 1),
+			Token: a.req.Token, Mode: a.req.Mode, Owner: a.req.Owner, TTL: a.req.TTL, Leased: !a.locksRow(),
 		}
 		taken := st.find(a.req.Token) != nil // by look, or by an earlier request
-		if !taken && !a.s.hasQueueLock {
-			return nil, a.behindOthers(ctx, st, claim)
+		if !taken {
+			if err := a.obstacle(ctx, st, claim); err != nil {
+				return nil, err
+			}
 		}
-		st.RaiseFence(st.version) // SQL programs use the version as the fencing token
+		st.RaiseFence(max(a.newest, uint64(st.now))) // so that fencing tokens also grow after a restore
 		h, err := st.Take(st.now, claim)
 		if _, busy := errors.AsType[*backend.BusyError](err); busy {
 			return nil, &backend.BusyError{Holders: st.holders()}
@@ -126,12 +128,27 @@ func (a *acquisition) take(ctx context.Context) (backend.Hold, error) {
 	}
 }
 
+// obstacle returns what keeps the request out, apart from the holders in the row.
+func (a *acquisition) obstacle(ctx context.Context, st *state, claim record.Claim) error {
+	switch vanished := a.lost.Busy(); {
+	case st.readOnly:
+		return a.b.isReplica()
+	case vanished != nil:
+		return vanished
+	case !a.s.hasQueueLock:
+		return a.behindOthers(ctx, st, claim)
+	case st.marked && len(st.Holders) == 0: // a holder is just leaving, or its row has vanished
+		return a.b.queueLockTaken()
+	}
+	return nil
+}
+
 // look reads the lock, and takes it in the same round trip if that is possible.
 func (a *acquisition) look(ctx context.Context) (st *state, err error) {
-	if a.req.Mode.Kind == backend.Exclusive {
+	if a.req.Mode.Kind == backend.Exclusive && a.lost.Left() == 0 {
 		st, err = a.takeFreeRow(ctx)
 	}
-	if err == nil && st == nil {
+	if err == nil && st == nil || number(err) == noSuchTable || number(err) == noSuchColumn {
 		st, err = a.s.read(ctx, a.lock, a.lock.queueLock, aliveLock(a.req.Token))
 	}
 	if err != nil {
@@ -148,62 +165,13 @@ func (a *acquisition) look(ctx context.Context) (st *state, err error) {
 		st.keepLeases(a.seen)
 	}
 	st.Expire(st.now)
-	a.seen = st
+	a.see(st)
 	return st, nil
-}
-
-// takeFreeRow takes a row that is missing or free, if the queue lock is free too, and returns it. If
-// it did not take the row, it returns nil.
-//
-// The statement does not depend on the clock. No assignment uses a column that another one changes,
-// since the order of assignments depends on the server's sql_mode.
-func (a *acquisition) takeFreeRow(ctx context.Context) (*state, error) {
-	holders := encode([]record.Holder{{Token: a.req.Token, Mode: a.req.Mode, Owner: a.req.Owner, TTL: a.req.TTL}})
-	ttl := fmt.Sprint(a.req.TTL.Microseconds())
-	expires := now + " + INTERVAL " + ttl + " MICROSECOND"
-	if a.locksRow() {
-		expires = never
-	}
-	ifFree := func(column, value string) string { return column + " = IF(token = '', " + value + ", " + column + ")" }
-	text := "INSERT INTO " + table + " (ns, name, token, holders, last_run, version, fence, since, expires, ttl_us, updated_at) " +
-		"SELECT ?, ?, ?, ?, '', " + nowMicro + ", " + nowMicro + ", " + now + ", " + expires + ", " + ttl + ", " + now +
-		" FROM DUAL WHERE " + getLock + " = 1 AND " + getLock + " = 1 ON DUPLICATE KEY UPDATE " +
-		ifFree("since", now) + ", " + ifFree("expires", expires) + ", " + ifFree("ttl_us", ttl) + ", " + ifFree("fence", "version + 1") + ", " +
-		ifFree("updated_at", now) + ", " + ifFree("version", "version + 1") + ", " + ifFree("holders", "?") + ", " + ifFree("token", "?")
-	id, token, queue, alive := a.lock, a.req.Token, a.lock.queueLock, aliveLock(a.req.Token)
-	args := []any{id.ns, id.name, token, holders, queue, queue, alive, alive, holders, token}
-	var rows []values
-	var err error
-	if a.s.returning {
-		rows, err = a.s.query(ctx, text+" RETURNING "+columns, args...)
-	} else {
-		rows, err = a.both(ctx, text, args, "SELECT "+columns+" FROM "+table+byKey+" AND token = ?", []any{id.ns, id.name, token})
-	}
-	if err != nil || len(rows) != 1 || rows[0].text(colToken) != token {
-		return nil, err
-	}
-	st, err := a.s.parse(rows[0])
-	if err == nil {
-		st.got = []bool{true, true}
-	}
-	return st, err
-}
-
-// both runs two statements, and returns the rows of the second one. They are one request, but not after a wait: a late signal to
-// wake up could come between them, and the server would never answer the second one.
-func (a *acquisition) both(ctx context.Context, first string, firstArgs []any, second string, secondArgs []any) ([]values, error) {
-	if a.waiting == 0 {
-		return a.s.query(ctx, first+"; "+second, slices.Concat(firstArgs, secondArgs)...)
-	}
-	if _, err := a.s.exec(ctx, first, firstArgs...); err != nil {
-		return nil, err
-	}
-	return a.s.query(ctx, second, secondArgs...)
 }
 
 // hold returns the hold for h, which the row contains now.
 func (a *acquisition) hold(ctx context.Context, st *state, h record.Holder, sent boottime.Instant) (backend.Hold, error) {
-	if st.version == uint64(h.Since) { // the first version of a row is the time
+	if st.inserted {
 		if err := a.s.checkTable(ctx, a.lock, st.version); err != nil {
 			return nil, err
 		}
@@ -222,7 +190,7 @@ func (a *acquisition) hold(ctx context.Context, st *state, h record.Holder, sent
 		s.close()
 		s = nil
 	case a.req.Mode.Kind != backend.Exclusive: // the next waiter may get in too
-		if _, err := s.exec(ctx, "DO RELEASE_LOCK(?)", a.lock.queueLock); err != nil {
+		if _, err := s.exec(ctx, "DO GET_LOCK(?, 0), RELEASE_LOCK(?)", a.lock.sharedMark(), a.lock.queueLock); err != nil {
 			s.close() // this releases the queue lock too, and the first renewal opens another connection
 		}
 	}
@@ -254,10 +222,14 @@ func (a *acquisition) busy(ctx context.Context, st *state) (*backend.BusyError, 
 }
 
 // othersAtRow returns the error for a request that failed with err because other clients use the
-// row. If they are unknown, a program without dlock has locked the row.
+// row. If they are unknown, a program without dlock has locked the row, or the row of a holder has vanished.
 func (a *acquisition) othersAtRow(ctx context.Context, err error) error {
 	if a.s.broken {
 		return err
+	}
+	owner := backend.Owner{Kind: backend.Foreign, Reason: "it has no row in the table " + table + ", as after a restore"}
+	if rowIsLocked(err) {
+		owner.Reason = "the table " + table + " or its row is locked, for example by mysqldump"
 	}
 	st, err := a.s.load(ctx, a.lock)
 	if err != nil {
@@ -265,74 +237,13 @@ func (a *acquisition) othersAtRow(ctx context.Context, err error) error {
 	}
 	st.drop(a.req.Token)
 	st.Expire(st.now)
-	a.seen = st
+	a.see(st)
 	busy, err := a.busy(ctx, st)
 	if err != nil {
 		return err
 	}
 	if len(busy.Holders) == 0 {
-		busy.Holders = []backend.Holder{{Owner: backend.Owner{Kind: backend.Foreign}, Mode: backend.Mode{Kind: backend.Exclusive}, Held: -1}}
+		busy.Holders = []backend.Holder{{Owner: owner, Mode: backend.Mode{Kind: backend.Exclusive}, Held: -1}}
 	}
 	return busy
-}
-
-// abandon closes the connection, and remembers it if its last statement may still run.
-func (a *acquisition) abandon() {
-	if a.s != nil && a.s.broken {
-		a.abandoned = append(a.abandoned, a.s)
-	}
-	a.s.close()
-	a.s = nil
-}
-
-// Withdraw implements contend.Driver.
-func (a *acquisition) Withdraw(ctx context.Context) {
-	a.abandon()
-	if !a.maybeTaken && len(a.abandoned) == 0 {
-		return
-	}
-	for pause := 10 * time.Millisecond; ; pause *= 2 {
-		err := a.b.with(ctx, func(s *session) error { return a.undo(ctx, s) })
-		if err == nil || !backend.Retryable(err) || contend.Sleep(ctx, pause) != nil {
-			return
-		}
-	}
-}
-
-// undo releases the lock if an earlier Try took it. First it closes the abandoned connections on
-// the server, so that none of them takes the lock later.
-func (a *acquisition) undo(ctx context.Context, s *session) error {
-	if err := a.killAbandoned(ctx, s); err != nil {
-		return err
-	}
-	st, err := s.load(ctx, a.lock)
-	if err != nil || st.find(a.req.Token) == nil {
-		return err
-	}
-	return s.remove(ctx, a.lock, func(st *state) error {
-		st.drop(a.req.Token)
-		return nil
-	})
-}
-
-// killAbandoned closes the abandoned connections on the server. A server that was restarted since
-// may have given their IDs to other clients.
-func (a *acquisition) killAbandoned(ctx context.Context, s *session) error {
-	if len(a.abandoned) == 0 {
-		return nil
-	}
-	v, err := s.one(ctx, "SHOW GLOBAL STATUS LIKE 'Uptime'")
-	if err != nil {
-		return err
-	}
-	started := a.b.clock().Add(-time.Duration(v.number(1)+1) * time.Second)
-	for _, old := range a.abandoned {
-		if old.opened < started {
-			continue
-		}
-		if err := s.kill(ctx, old.serverID()); err != nil {
-			return err
-		}
-	}
-	return nil
 }

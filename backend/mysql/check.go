@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -36,17 +37,20 @@ func (b *Backend) check(ctx context.Context) ([]backend.Check, error) {
 	if err != nil {
 		return nil, err
 	}
-	v, err := s.one(ctx, "SELECT "+nowMicro)
+	v, err := s.one(ctx, "SELECT "+nowMicro+", COUNT(*) FROM information_schema.TABLES WHERE TABLE_SCHEMA = DATABASE() AND TABLE_NAME <> ?", table)
 	if err != nil {
 		return nil, err
 	}
 	return []backend.Check{
-		checkWritable(global), checkDurability(global), checkCluster(global), checkSession(own), checkConnections(global, own),
+		checkWritable(global), checkDurability(global), checkCluster(global), s.checkReplica(ctx), checkDatabase(v.number(1)), s.checkColumns(ctx),
+		checkSession(own, "session", ""), checkSession(own, "wait_timeout", "wait_timeout"),
+		checkSession(own, "lock wait", "innodb_lock_wait", "lock_wait", "idle_"), checkSession(own, "isolation", "tx_", "transaction_"),
+		checkConnections(global, own),
 		backend.ClockCheck(time.UnixMicro(v.number(0)), time.Now()),
 	}, nil
 }
 
-// settings are variables of the server, in small letters.
+// settings are variables of the server, in lower case.
 type settings map[string]string
 
 func (v settings) on(name string) bool { return v[name] == "on" || v[name] == "1" }
@@ -103,15 +107,45 @@ func checkCluster(global settings) backend.Check {
 	return backend.Good("galera", "not a node of a cluster")
 }
 
-// checkSession checks that the connection has the settings that dlock asked for.
-func checkSession(own settings) backend.Check {
+// checkReplica finds a replica that is not read-only. Only a user with a right to monitor replication can see that.
+func (s *session) checkReplica(ctx context.Context) backend.Check {
+	const check = "replica"
+	switch rows, err := s.query(ctx, "SHOW REPLICA STATUS"); {
+	case err != nil:
+		return backend.Good(check, "this user cannot see it, so dlock relies on read_only")
+	case len(rows) > 0:
+		return backend.Problem(check, backend.Warn, "let all dlocks use the primary", "the server replicates another one, which does not see its locks")
+	}
+	return backend.Good(check, "no")
+}
+
+func checkDatabase(otherTables int64) backend.Check {
+	const check = "database"
+	if otherTables > 0 {
+		return backend.Problem(check, backend.Warn, "keep the locks in a separate database: CREATE DATABASE locks",
+			"it has other tables: a plain mysqldump of them stops running jobs, and a restore removes held locks")
+	}
+	return backend.Good(check, "this user sees no other tables in it")
+}
+
+func (s *session) checkColumns(ctx context.Context) backend.Check {
+	const check = "table"
+	if _, err := s.query(ctx, "SELECT last_run FROM "+table+" LIMIT 0"); number(err) == noSuchColumn {
+		return backend.Problem(check, backend.Warn, addLastRun, "the table of an earlier dlock cannot store last runs")
+	}
+	return backend.Good(check, "needs no upgrade")
+}
+
+// checkSession checks that the connection has the settings that dlock asked for, of those whose names have these prefixes.
+func checkSession(own settings, check string, prefixes ...string) backend.Check {
 	for _, w := range wanted {
-		if got := cmp.Or(own[w.name], w.value); got != w.value {
-			return backend.Problem("session", backend.Fail, "use the server itself, not a proxy",
+		chosen := slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(w.name, p) })
+		if got := cmp.Or(own[w.name], w.value); chosen && got != w.value {
+			return backend.Problem(check, backend.Fail, "use the server itself, not a proxy",
 				"a connection has %s = %s, although dlock asked for %s", w.name, got, w.value)
 		}
 	}
-	return backend.Good("session", "each connection has its own settings")
+	return backend.Good(check, "each connection has its own settings")
 }
 
 // fewConnections are soon used up.

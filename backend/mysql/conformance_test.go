@@ -37,6 +37,13 @@ func TestConformance(t *testing.T) {
 				return backendtest.Service{
 					Dial:  func(namespace string) backend.Backend { return open(t, address, namespace) },
 					Crash: func(_ backend.Backend, h backend.Hold) { crash(h) },
+					Wipe:  func() { server.Do("DROP TABLE " + name + ".dlock_lock") },
+					Newer: func(lock string) {
+						conn := server.Conn(name)
+						defer conn.Close()
+						conn.Do("ALTER TABLE dlock_lock ADD COLUMN later INT") // a transaction gives way to it
+						conn.Do(`UPDATE dlock_lock SET holders = REPLACE(holders, '"version":1', '"version":99') WHERE name = '` + lock + "'")
+					},
 					InLine: func(lock string, n int) {
 						b := open(t, address, "dlock")
 						defer b.Close()

@@ -1,6 +1,7 @@
 package mysql
 
 import (
+	"cmp"
 	"context"
 	"database/sql/driver"
 	"encoding/binary"
@@ -41,6 +42,8 @@ func dial(ctx context.Context, network, addr string) (net.Conn, error) {
 func (b *Backend) config() *mysql.Config {
 	c, login := mysql.NewConfig(), b.login.Load()
 	c.User, c.Passwd, c.DBName, c.TLS = login.Username, login.Password, b.opts.Database, login.TLS
+	c.AllowFallbackToPlaintext, c.AllowCleartextPasswords = login.preferredTLS != nil && c.TLS == nil, login.cleartext
+	c.TLS = cmp.Or(c.TLS, login.preferredTLS)
 	c.Net, c.Addr = "tcp", b.opts.Addr
 	if b.opts.Socket != "" {
 		c.Net, c.Addr = "unix", b.opts.Socket
@@ -59,27 +62,56 @@ func (b *Backend) connect(ctx context.Context) (s *session, err error) {
 }
 
 func (b *Backend) connectOnce(ctx context.Context) (*session, error) {
-	connector, err := mysql.NewConnector(b.config())
+	config := b.config()
+	s, err := b.logIn(ctx, config)
+	if err != nil && config.AllowFallbackToPlaintext && s.net.version != "" && number(err) == 0 && ctx.Err() == nil {
+		config.TLS = nil // the server offers only versions or certificates that Go does not accept
+		s, err = b.logIn(ctx, config)
+	}
+	if literal := b.login.Load().literalPassword; number(err) == wrongPassword && literal != "" {
+		config.Passwd = literal
+		s, err = b.logIn(ctx, config)
+	}
 	if err != nil {
 		return nil, b.translate(err)
 	}
-	c, opened := &serverConn{}, b.clock()
-	conn, err := connector.Connect(context.WithValue(ctx, connKey{}, c))
-	if err != nil {
-		return nil, b.translate(err)
-	}
-	s := &session{b: b, conn: conn, net: c, opened: opened}
-	v := parseVersion(c.version)
-	s.returning = v.mariadb
-	if v.tooOld() {
-		s.close()
-		return nil, b.refuse(backend.ErrUnavailable, fmt.Sprintf("%%s is version %s. dlock needs MySQL 8.0 or MariaDB 10.6", c.version))
-	}
-	if _, err := s.exec(ctx, v.settings()); err != nil {
+	if err := s.setUp(ctx); err != nil {
 		s.close()
 		return nil, err
 	}
 	return s, nil
+}
+
+// logIn opens a connection. After an error, the session only tells what the server has sent.
+func (b *Backend) logIn(ctx context.Context, config *mysql.Config) (*session, error) {
+	s := &session{b: b, net: &serverConn{}, opened: b.clock()}
+	connector, err := mysql.NewConnector(config)
+	if err == nil {
+		s.conn, err = connector.Connect(context.WithValue(ctx, connKey{}, s.net))
+	}
+	return s, err
+}
+
+// proxyVersion is the version that ProxySQL announces by default, whatever its servers have.
+const proxyVersion = "5.5.30"
+
+// setUp checks the server's version, and sets the variables of the connection.
+func (s *session) setUp(ctx context.Context) error {
+	text := s.net.version
+	if strings.HasPrefix(text, proxyVersion) {
+		row, err := s.one(ctx, "SHOW VARIABLES LIKE 'version'")
+		if err != nil {
+			return err
+		}
+		text = row.text(1)
+	}
+	v := parseVersion(text)
+	if v.tooOld() {
+		return s.b.refuse(backend.ErrUnavailable, fmt.Sprintf("%%s is version %d.%d. dlock needs MySQL 8.0 or MariaDB 10.6", v.major, v.minor))
+	}
+	s.returning = v.mariadb
+	_, err := s.exec(ctx, v.settings())
+	return err
 }
 
 // session returns the parked connection, or opens one. It does not use a connection that the

@@ -215,7 +215,7 @@ func TestSweep(t *testing.T) {
 func TestURLs(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "my.cnf")
-	text := "[mysqld]\nuser=wrong\n[client]\n# a comment\nuser = me\npassword=\"s3cret # x\"\nhost=db.example\nport=3307\ndatabase=locks\n[mysql]\nuser=wrong\n"
+	text := "[mysqld]\nuser=wrong\n[client]\n# a comment\nuser = me\npassword=\"s3cret # x\"\nhost=db.example\nport=3307\ndatabase=locks\n[mysqldump]\nuser=wrong\n"
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -240,7 +240,7 @@ func TestURLs(t *testing.T) {
 		"mysql://u:s3cret@h/db?mode=s3cret", "mysql://u:s3cret@h/db?cas=updated_at", "mysql://u:s3cret@h/db?mode=optimistic&cas=s3cret",
 		"mysql://u:s3cret@h/db?clientFoundRows=true", "mysql://u:s3cret@h/db?mode=table&mode=table", "mysql://u:s3cret@h/db?mode=",
 		"mysql://u:s3cret@h/db?socket=/s", "mysql://u:s3cret@h/db?tls=s3cret", "mysql://u:s3cret@h/db?cert=x", "mysql://u:s3cret@h/db?ca=/nowhere",
-		"mysql://u:s3cret@h/db?tls=false&ca=x", "mysql://u:s3cret@h/db#x", "mysql:s3cret", "mysql://h/db?defaults-file=/nowhere", "mysql://u:a?s3cret@h/db",
+		"mysql://u:s3cret@h/db?tls=false&ca=x", "mysql://u:s3cret@h/db#x", "mysql:s3cret", "mysql://h/db?defaults-file=/nowhere",
 	} {
 		if _, err := ParseURL(address); !errors.Is(err, backend.ErrInvalid) || strings.Contains(err.Error(), "s3cret") {
 			t.Errorf("%s: %v", address, err)
@@ -278,7 +278,7 @@ func TestSocketAndTLS(t *testing.T) {
 			backendtest.MustRelease(t, w.Hold(t))
 		}
 	}
-	for _, options := range []string{"", "?tls=true", "?ca=" + cert + "&server-name=other"} {
+	for _, options := range []string{"?tls=false", "?tls=true", "?ca=" + cert + "&server-name=other"} {
 		if _, err := use(t, server.URL("d")+options).Acquire(t.Context(), backendtest.NoWait(exclusive("j"))); err == nil {
 			t.Errorf("%q gets in", options)
 		}

@@ -1,6 +1,7 @@
 package mysql
 
 import (
+	"crypto/tls"
 	"database/sql/driver"
 	"errors"
 	"fmt"
@@ -14,7 +15,10 @@ import (
 
 // Numbers of server errors.
 const (
+	wrongPassword = 1045
 	tableExists   = 1050
+	noSuchColumn  = 1054
+	columnExists  = 1060
 	noSuchThread  = 1094
 	accessRefused = 1142
 	noSuchTable   = 1146
@@ -28,6 +32,7 @@ const (
 	wrongTable = "%s: another program created or changed the table " + table + ", and it has other columns or keys. Rename it, or use another database"
 	readOnly   = "%s is read-only, like a replica. Use the primary"
 
+	noNamedLocks  = "%s does not support named locks (GET_LOCK), like Vitess and some Galera clusters. Use a single server"
 	sharedByProxy = "%s is a proxy that may share connections among its clients. Locks belong to a connection, so use the server itself"
 )
 
@@ -38,7 +43,7 @@ var serverErrors = []struct {
 	final   bool
 	msg     string
 }{
-	{[]uint16{1045}, backend.ErrDenied, true, "%s refuses this user name or password. Put both into the URL, mysql://USER:PASSWORD@host/db, and the URL into a file (--backend-file), or use ?defaults-file"},
+	{[]uint16{wrongPassword}, backend.ErrDenied, true, "%s refuses this user name or password. Put both into the URL, mysql://USER:PASSWORD@host/db, and the URL into a file (--backend-file), or use ?defaults-file"},
 	{[]uint16{1698}, backend.ErrDenied, true, "%s refuses this user: the account needs another way to log in, such as the Unix socket (?socket=/path)"},
 	{[]uint16{3118}, backend.ErrDenied, true, "%s: this account is locked"},
 	{[]uint16{1820, 1862}, backend.ErrDenied, true, "%s: the password of this account has expired"},
@@ -55,8 +60,9 @@ var serverErrors = []struct {
 	{[]uint16{1021, 1114}, backend.ErrUnavailable, false, "%s: its disk is full"},
 	{[]uint16{lockWait, wouldWait}, backend.ErrUnavailable, false, "%s: another program has locked the row of this lock, or the whole table"},
 	{[]uint16{1665}, backend.ErrUnsupported, true, "%s uses binlog_format=STATEMENT, which cannot replicate locks. Use ROW or MIXED"},
-	{[]uint16{1235}, backend.ErrUnsupported, true, "%s does not support named locks (GET_LOCK), like some Galera clusters. Use a single server"},
-	{[]uint16{1054, 1136, 1264, 1288, 1348, 1364, 1366, 1406}, backend.ErrUnavailable, true, wrongTable},
+	{[]uint16{1235}, backend.ErrUnsupported, true, noNamedLocks},
+	{[]uint16{3159}, backend.ErrDenied, true, "%s accepts only encrypted connections. Use ?ssl-mode=REQUIRED"},
+	{[]uint16{noSuchColumn, 1136, 1264, 1288, 1348, 1364, 1366, 1406}, backend.ErrUnavailable, true, wrongTable},
 }
 
 // Errors that do not prove that nothing has changed: the server closed the connection (1053, 1927,
@@ -86,7 +92,13 @@ func (b *Backend) translate(err error) error {
 		return fromServer(address, answer)
 	}
 	e := backend.NetworkError(address, err)
-	if e.Kind != backend.ErrNoAnswer && (errors.Is(err, mysql.ErrInvalidConn) || errors.Is(err, driver.ErrBadConn)) {
+	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
+	switch {
+	case untrusted:
+		e.Msg += ". Name its authority with ?ca=FILE. For a certificate without a host name, add &ssl-mode=VERIFY_CA"
+	case errors.Is(err, mysql.ErrCleartextPassword):
+		return b.refuse(backend.ErrDenied, "%s asks for the password in clear text, as for IAM or LDAP. Use ?enable-cleartext-plugin=true with TLS")
+	case e.Kind != backend.ErrNoAnswer && (errors.Is(err, mysql.ErrInvalidConn) || errors.Is(err, driver.ErrBadConn)):
 		e.Msg, e.Kind = address+" has closed the connection", backend.ErrNoAnswer
 	}
 	return e
@@ -101,6 +113,9 @@ func fromServer(address string, err *mysql.MySQLError) error {
 		if slices.Contains(known.numbers, err.Number) {
 			e.Msg, e.Kind, e.Final = fmt.Sprintf(known.msg, address), known.kind, known.final
 		}
+	}
+	if text := strings.ToLower(err.Message); strings.Contains(text, "pxc_strict_mode") || strings.Contains(text, "allowed only with dual") {
+		e.Msg, e.Kind, e.Final = fmt.Sprintf(noNamedLocks, address), backend.ErrUnsupported, true // Percona and Vitess have no number for it
 	}
 	if right, _, found := strings.Cut(err.Message, " command denied"); found && e.Kind == backend.ErrDenied {
 		e.Msg += " (refused: " + right + ")"
@@ -129,5 +144,5 @@ func rowIsLocked(err error) bool { return number(err) == lockWait || number(err)
 // certificate in many ways, and some only close the connection.
 func (b *Backend) refused(err error) bool {
 	n := number(err)
-	return slices.Contains([]uint16{1045, 1698, 1820, 1862, 3118}, n) || n == 0 && b.login.Load().TLS != nil
+	return slices.Contains([]uint16{wrongPassword, 1698, 1820, 1862, 3118}, n) || n == 0 && b.login.Load().TLS != nil
 }

@@ -71,8 +71,8 @@ func FuzzDefaults(f *testing.F) {
 		if err := os.WriteFile(file, []byte("[client]\npassword = hunter2\n[x]\n"+text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		got, err := readDefaults(file)
-		if err != nil && strings.Contains(err.Error(), "hunter2") || err == nil && got["password"] == "" && !strings.Contains(text, "password") {
+		got, err := readOptionFile(file)
+		if err != nil && strings.Contains(err.Error(), "hunter2") || err == nil && got.values["password"] == "" && !strings.Contains(text, "password") {
 			t.Errorf("%q: %v, %v", text, got, err)
 		}
 	})

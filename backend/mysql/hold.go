@@ -1,6 +1,7 @@
 package mysql
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"time"
@@ -26,8 +27,9 @@ func (g *granted) Grant() backend.Grant { return g.grant }
 type hold struct {
 	granted
 
-	mu sync.Mutex
-	s  *session // keeps the alive lock of a dlock run; nil without a connection
+	mu      sync.Mutex
+	s       *session // keeps the alive lock of a dlock run; nil without a connection
+	blocked error    // of the last answered renewal, if the row or the table was locked
 }
 
 // session returns the connection that has the alive lock, or opens another one.
@@ -58,6 +60,8 @@ func (h *hold) Renew(ctx context.Context) (backend.Lease, error) {
 		namedLocks = append(namedLocks, aliveLock(h.holder.Token))
 		if h.holder.Mode.Kind == backend.Exclusive {
 			namedLocks = append(namedLocks, h.lock.queueLock)
+		} else {
+			namedLocks = append(namedLocks, h.lock.sharedMark())
 		}
 	}
 	sent, left := h.b.clock(), time.Duration(0)
@@ -72,10 +76,12 @@ func (h *hold) Renew(ctx context.Context) (backend.Lease, error) {
 		return nil
 	}, namedLocks...)
 	if rowIsLocked(err) {
-		err = h.b.explainLock(ctx, err)
+		h.blocked = h.b.explainLock(ctx, err)
+	} else if ctx.Err() == nil { // the last try has too little time to learn the cause
+		h.blocked = nil
 	}
 	if err != nil {
-		return backend.Lease{}, err
+		return backend.Lease{}, cmp.Or(h.blocked, err)
 	}
 	if sent.Sub(h.grant.Lease.Sent) > idleLimit { // a short command does not pay for it
 		h.b.maintained.Do(func() { go h.b.maintain() })
@@ -84,7 +90,10 @@ func (h *hold) Renew(ctx context.Context) (backend.Lease, error) {
 }
 
 // Release implements backend.Hold.
-func (h *hold) Release(ctx context.Context, ran *backend.Result) error {
+func (h *hold) Release(ctx context.Context, ran *backend.Result) error { return h.Detach(ctx, 0, ran) }
+
+// Detach implements backend.Detacher.
+func (h *hold) Detach(ctx context.Context, left time.Duration, ran *backend.Result) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	err := contend.Release(ctx, func(ctx context.Context) error {
@@ -92,10 +101,10 @@ func (h *hold) Release(ctx context.Context, ran *backend.Result) error {
 		if err != nil {
 			return err
 		}
-		if h.holder.Mode.Kind == backend.Exclusive {
-			return h.releaseRow(ctx, s, ran)
+		if freed, err := h.freeRow(ctx, s, left, ran); freed || err != nil {
+			return err
 		}
-		return s.remove(ctx, h.lock, func(st *state) error { return st.Release(st.now, h.holder.Token, ran) })
+		return h.leave(ctx, s, left, ran)
 	})
 	if err != nil {
 		h.s.close() // it may still have named locks
@@ -110,27 +119,32 @@ func (h *hold) disconnect() {
 	h.s = nil
 }
 
-// freeRow frees the row of an exclusive holder, and stores the last run. It also
+// setFree frees the row of an exclusive holder. It also
 // releases the named locks of the connection. So the next waiter starts before the change is
 // durable, and waits for the rest at the row. If the first waiter has the queue lock already,
 // because the holder lost its connection, the statement returns the ID of the waiter's connection.
-const freeRow = "UPDATE " + table + " SET " +
-	"expires = IF(LAST_INSERT_ID(IFNULL(NULLIF(IS_USED_LOCK(?), CONNECTION_ID()), 0)) < 0 OR RELEASE_ALL_LOCKS() < 0, expires, " + now + "), " +
-	"updated_at = " + now + ", version = version + 1, last_run = ?, holders = '', token = ''" + byKey +
-	" AND token = ? AND (expires > " + now + " OR IS_USED_LOCK(?) = CONNECTION_ID())"
+const setFree = "expires = IF(LAST_INSERT_ID(IFNULL(NULLIF(IS_USED_LOCK(?), CONNECTION_ID()), 0)) < 0 OR RELEASE_ALL_LOCKS() < 0, expires, " + now + "), " +
+	"updated_at = " + now + ", version = version + 1, holders = '', token = ''" + byKey +
+	" AND token = ? AND (expires > " + now + " OR IS_USED_LOCK(?) = CONNECTION_ID()) AND " + writable
 
-// releaseRow releases an exclusive lock through s.
-func (g *granted) releaseRow(ctx context.Context, s *session, ran *backend.Result) error {
+// freeRow releases an exclusive lock in one statement, and reports whether it did. If not, leave finds out why.
+func (g *granted) freeRow(ctx context.Context, s *session, left time.Duration, ran *backend.Result) (bool, error) {
 	alone := record.Record{Holders: []record.Holder{g.holder}, Last: g.last}
-	if err := alone.Release(g.holder.Since, g.holder.Token, ran); err != nil {
-		return err
+	if left > 0 || g.holder.Mode.Kind != backend.Exclusive || alone.Release(g.holder.Since, g.holder.Token, ran) != nil {
+		return false, nil
 	}
-	r, err := s.exec(ctx, freeRow, g.lock.queueLock, encode(alone.Last), g.lock.ns, g.lock.name, g.holder.Token, aliveLock(g.holder.Token))
-	if err == nil && r.affected == 0 || number(err) == noSuchTable {
-		return backend.ErrLost
+	r, err := s.exec(ctx, "UPDATE "+table+" SET "+g.b.setLastRun(alone.Last)+setFree+" AND "+g.b.knownFormat(),
+		g.lock.queueLock, g.lock.ns, g.lock.name, g.holder.Token, aliveLock(g.holder.Token))
+	if number(err) == noSuchTable {
+		return false, backend.ErrLost
 	}
-	if err == nil {
+	if r.affected > 0 {
 		s.wake(ctx, r.id)
 	}
-	return err
+	return r.affected > 0, err
+}
+
+// leave releases a lock of any mode, or keeps it for left without this process.
+func (g *granted) leave(ctx context.Context, s *session, left time.Duration, ran *backend.Result) error {
+	return s.remove(ctx, g.lock, func(st *state) error { return st.Detach(st.now, g.holder.Token, left, ran) })
 }

@@ -50,7 +50,7 @@ func (b *Backend) Revoke(ctx context.Context, name, prefix string, immediately b
 	}
 	id := b.lockID(name)
 	revoke := func(st *state) error {
-		h, err := st.Revoke(st.now, prefix, immediately)
+		h, err := st.RevokeBy(st.now, prefix, immediately, backend.Revoker(ctx))
 		if err != nil {
 			return err
 		}
@@ -97,15 +97,39 @@ func (b *Backend) Forget(ctx context.Context, name string) error {
 	}
 	id := b.lockID(name)
 	return b.with(ctx, func(s *session) error {
-		st, err := s.load(ctx, id)
-		if err != nil || !st.exists {
-			return err
+		err := s.forget(ctx, id)
+		if _, released := s.exec(ctx, "DO RELEASE_ALL_LOCKS()"); released != nil {
+			s.close()
 		}
-		if len(st.Holders) > 0 {
-			return fmt.Errorf("%w: the lock is held", backend.ErrInvalid)
-		}
-		return s.delete(ctx, id, st.version)
+		return err
 	})
+}
+
+// forget deletes the rows of a free lock. It takes the queue lock, so that nobody waits and no dlock gets in meanwhile.
+func (s *session) forget(ctx context.Context, id lockID) error {
+	st, err := s.load(ctx, id, id.queueLock)
+	if err != nil {
+		return err
+	}
+	st.Expire(st.now)
+	switch {
+	case st.readOnly:
+		return s.b.isReplica()
+	case len(st.Holders) > 0 || st.marked || !st.got[0]:
+		return fmt.Errorf("%w: somebody holds the lock or waits for it", backend.ErrInvalid)
+	case st.version >= uint64(st.now): // the clock was set back, and a new row would start with a lower fencing token
+		st.Last = nil
+		_, err = s.write(ctx, id, st)
+	case st.exists:
+		err = s.delete(ctx, id, st.version)
+	}
+	if err == nil {
+		_, err = s.exec(ctx, "DELETE FROM "+table+byKey, s.b.periodNS(), id.name)
+	}
+	if number(err) == noSuchTable {
+		return nil
+	}
+	return err
 }
 
 // Requests implements backend.Counter.

@@ -4,15 +4,17 @@
 // other. Every change of the row is one statement that either takes a free row, or compares the
 // row's version with the one that was read before.
 //
-// Beside the row there are two kinds of named locks (GET_LOCK). The server releases them when
+// Beside the row there are three kinds of named locks (GET_LOCK). The server releases them when
 // their connection ends.
 //
 //   - The queue lock of a lock orders the waiters. An exclusive holder keeps it, all waiters wait
 //     for it, and the first waiter gets it.
 //   - The alive lock of a token shows that the holder's connection lives. Such a lease does not
 //     end when the server's clock is set forward.
+//   - One of the holders with a shared lock or a slot keeps the shared mark. Like the queue lock of an
+//     exclusive holder, it keeps out newcomers after a restore has removed the row.
 //
-// Named locks only make waiting fair and cheap. Only the row decides which client holds a lock.
+// Named locks can only keep a client out. Only the row grants a lock.
 //
 // This package does not use record.Engine, which keeps the queue in the record. With 100 waiters, a
 // hand-over took four times as long that way.
@@ -43,6 +45,7 @@ type Backend struct {
 
 	maintained   sync.Once
 	tableIsSound atomic.Bool // the table was checked
+	oldTable     atomic.Bool // the table lacks the column last_run, and it could not be added
 	noCluster    atomic.Bool // the server is not a node of a Galera cluster
 }
 
@@ -51,6 +54,10 @@ func New(opts Options) *Backend {
 	if opts.Warn == nil {
 		opts.Warn = func(string) {}
 	}
+	if opts.alert == nil {
+		opts.alert = opts.Warn
+	}
+	opts.Pessimistic = opts.Pessimistic || opts.Mode == Pessimistic
 	b := &Backend{opts: opts, clock: boottime.Now}
 	b.login.Store(&opts)
 	b.reloader.Read, b.reloader.Address = opts.Reload, func(o Options) string { return o.address() }
@@ -100,6 +107,9 @@ func (b *Backend) lockID(name string) lockID {
 	h := sha256.Sum256([]byte(b.opts.Database + "\x00" + b.opts.Namespace + "\x00" + name))
 	return lockID{ns: b.opts.Namespace, name: name, queueLock: "dlock." + hex.EncodeToString(h[:20])}
 }
+
+// sharedMark returns the name of the named lock that shows that the lock has shared holders or slots.
+func (id lockID) sharedMark() string { return id.queueLock + ".shared" }
 
 // aliveLock returns the name of the named lock that the holder's connection keeps. Tokens of other
 // programs may be longer than such a name can be. They have no alive lock.

@@ -1,12 +1,12 @@
 package mysql
 
 import (
-	"bufio"
 	"cmp"
 	"crypto/tls"
+	"fmt"
 	"net"
-	"os"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/dlock/dlock/backend"
@@ -24,19 +24,42 @@ type Options struct {
 	Socket             string // path of a Unix socket, instead of Addr
 	Database           string
 	Username, Password string
-	TLS                *tls.Config // nil without TLS
+	TLS                *tls.Config // nil unless TLS is required
 
 	// Pessimistic keeps the row of an exclusive lock locked by SELECT … FOR UPDATE in a transaction.
 	Pessimistic bool
 
+	// Mode selects the same as the field Pessimistic.
+	//
+	// Deprecated: use the field Pessimistic.
+	Mode Mode
+
+	// ByUpdate has no effect.
+	//
+	// Deprecated: dlock always compares the version of a row.
+	ByUpdate bool
+
 	Warn func(msg string) // receives warnings about the server; may be nil
+
+	preferredTLS    *tls.Config // used if TLS is nil and the server offers it
+	cleartext       bool        // the server may ask for the password itself
+	literalPassword string      // tried after Password, see optionFile
+
+	serverFrom, databaseFrom string   // the option file, if the URL does not name them
+	doubts                   []string // warnings about the settings
+	alert                    func(msg string)
 }
 
-// schemes lists the URLs of this service. The options of the client library are not among them:
+// schemes lists the URLs of this service. No option is passed to the client library:
 // clientFoundRows, for example, would make every busy lock look free.
 var schemes = []backend.Scheme{{
-	Name: "mysql", Form: "mysql://USER@HOST:3306/DATABASE", Port: "3306", MaxHosts: 1,
-	Options: []string{"mode", "cas", "socket", "defaults-file", "tls"},
+	Name: "mysql", Form: "mysql://USER@HOST:3306/DATABASE", Port: "3306", MaxHosts: 1, OwnTLS: true,
+	Options: slices.Concat([]string{"mode", "cas", "socket", "unix_socket", "defaults-file", "user", "password"}, tlsOptions),
+	Ignored: strings.Fields(`charset collation encoding characterEncoding useUnicode parseTime loc timezone serverTimezone serverVersion
+		connectionTimeZone zeroDateTimeBehavior reconnect autoReconnect pool pool_timeout connection_limit connectionLimit timeout
+		connect_timeout connectTimeout socket_timeout socketTimeout read_timeout readTimeout write_timeout writeTimeout multiStatements
+		multipleStatements allowMultiQueries interpolateParams rewriteBatchedStatements cachePrepStmts useServerPrepStmts
+		useLegacyDatetimeCode allowPublicKeyRetrieval`),
 }}
 
 // Open returns the Backend for a URL.
@@ -45,8 +68,12 @@ func Open(raw string, s backend.Settings) (backend.Backend, error) {
 	if err != nil {
 		return nil, err
 	}
-	opts.Namespace, opts.Warn, opts.Reload = s.NamespaceOr("dlock"), s.Warn, backend.Reload(s, ParseURL)
-	return New(opts), nil
+	opts.Namespace, opts.Warn, opts.alert, opts.Reload = s.NamespaceOr("dlock"), s.Warn, s.Alert, backend.Reload(s, ParseURL)
+	b := New(opts)
+	for _, doubt := range opts.doubts {
+		b.opts.alert(doubt)
+	}
+	return b, nil
 }
 
 // ParseURL parses a backend URL. docs/backends/mysql.md describes them. Errors are ErrInvalid.
@@ -55,31 +82,65 @@ func ParseURL(raw string) (Options, error) {
 	if err != nil {
 		return Options{}, err
 	}
+	file, err := readOptionFile(a.Options["defaults-file"])
+	if err != nil {
+		return Options{}, backend.InvalidURL("?defaults-file: %v", err)
+	}
 	o := Options{
-		Username: a.User, Password: a.Password, Database: strings.TrimPrefix(a.Path, "/"),
-		Socket: a.Options["socket"], TLS: a.TLS,
+		Username: cmp.Or(a.User, a.Options["user"], file.values["user"]), Password: cmp.Or(a.Password, a.Options["password"]),
+		Database: strings.TrimPrefix(a.Path, "/"), Socket: cmp.Or(a.Options["socket"], a.Options["unix_socket"]),
 	}
-	if len(a.Hosts) > 0 {
-		o.Addr = a.Hosts[0]
+	if o.Password == "" {
+		o.Password, o.literalPassword = file.values["password"], file.literalPassword
 	}
-	if o.Addr != "" && o.Socket != "" {
-		return o, backend.InvalidURL("a host and ?socket exclude each other")
+	if o.Database == "" {
+		o.Database, o.databaseFrom = file.values["database"], file.path
 	}
-	if file := a.Options["defaults-file"]; file != "" {
-		if err := o.readClientFile(file, a); err != nil {
-			return o, err
-		}
+	if err := o.setServer(raw, a, file); err != nil {
+		return o, err
 	}
-	switch {
-	case o.Addr == "" && o.Socket == "":
-		return o, backend.InvalidURL("it names no host. Expected %s", schemes[0].Form)
-	case o.Database == "" || strings.Contains(o.Database, "/"):
+	if o.Database == "" || strings.Contains(o.Database, "/") {
 		return o, backend.InvalidURL("it must name one database, as in %s. Write a / in a password as %%2F", schemes[0].Form)
 	}
-	if o.TLS != nil && o.TLS.ServerName == "" && o.Addr != "" {
-		o.TLS.ServerName, _, _ = net.SplitHostPort(o.Addr)
+	if err := o.setTLS(a.Options, file); err != nil {
+		return o, err
 	}
 	return o, o.setMode(a.Options)
+}
+
+// setServer chooses the server as the mysql client does. The option file only adds what the URL leaves out.
+func (o *Options) setServer(raw string, a backend.Address, file optionFile) error {
+	scheme := schemes[0]
+	if port := file.values["port"]; port != "" && port != "0" {
+		scheme.Port = port
+	}
+	badPort := backend.InvalidURL("?defaults-file: the port in %s is not a number up to 65535", file.path)
+	host, socket := file.values["host"], file.values["socket"]
+	tcp := strings.EqualFold(file.values["protocol"], "tcp")
+	switch {
+	case o.Socket != "" && len(a.Hosts) > 0 && !strings.HasPrefix(a.Hosts[0], "localhost:"):
+		return backend.InvalidURL("a host and ?socket exclude each other")
+	case o.Socket != "":
+	case len(a.Hosts) > 0:
+		completed, err := backend.ParseAddress(raw, []backend.Scheme{scheme})
+		if err != nil {
+			return badPort
+		}
+		if o.Addr = completed.Hosts[0]; o.Addr != a.Hosts[0] {
+			o.serverFrom = "URL, port from " + file.path
+			o.doubts = append(o.doubts, fmt.Sprintf("the port comes from %s, so other hosts may use another lock. Write %s in the URL", file.path, o.Addr))
+		}
+	case socket != "" && !tcp && cmp.Or(host, "localhost") == "localhost":
+		o.Socket, o.serverFrom = socket, file.path
+	case host == "" && !tcp:
+		return backend.InvalidURL("it names no host. Expected %s", scheme.Form)
+	default:
+		if _, err := strconv.ParseUint(scheme.Port, 10, 16); err != nil {
+			return badPort
+		}
+		o.Addr, o.serverFrom = net.JoinHostPort(cmp.Or(host, "localhost"), scheme.Port), file.path
+	}
+	return nil
 }
 
 // setMode parses the options mode and cas. Only mode=pessimistic makes a difference.
@@ -97,62 +158,14 @@ func (o *Options) setMode(options map[string]string) error {
 	return nil
 }
 
-// readClientFile reads a file such as ~/.my.cnf. The URL a takes precedence over it.
-func (o *Options) readClientFile(file string, a backend.Address) (err error) {
-	client, err := readDefaults(file)
-	if err != nil {
-		return backend.InvalidURL("?defaults-file: %v", err)
+// Locate implements backend.Locator.
+func (b *Backend) Locate(name string) []backend.Location {
+	o := b.opts
+	return []backend.Location{
+		{What: "server", Value: cmp.Or(o.Socket, o.Addr), Source: cmp.Or(o.serverFrom, "URL")},
+		{What: "database", Value: o.Database, Source: cmp.Or(o.databaseFrom, "URL")},
+		{What: "key", Value: fmt.Sprintf("%s (%q, %q)", table, o.Namespace, name), Source: "namespace and name"},
 	}
-	o.Username = cmp.Or(o.Username, client["user"])
-	o.Password = cmp.Or(o.Password, client["password"])
-	o.Database = cmp.Or(o.Database, client["database"])
-	if o.Addr == "" && o.Socket == "" {
-		if host := client["host"]; host != "" {
-			o.Addr = net.JoinHostPort(host, cmp.Or(client["port"], schemes[0].Port))
-		} else {
-			o.Socket = client["socket"]
-		}
-	}
-	files := backend.TLSFiles{
-		CA: cmp.Or(a.Files.CA, client["ssl-ca"]), Cert: cmp.Or(a.Files.Cert, client["ssl-cert"]),
-		Key: cmp.Or(a.Files.Key, client["ssl-key"]), ServerName: a.Files.ServerName,
-	}
-	if files != a.Files && a.Options["tls"] != "false" {
-		o.TLS, err = files.Config()
-	}
-	return err
-}
-
-// readDefaults returns the [client] section of an option file. Like MySQL's own programs, it ignores
-// invalid lines. Errors contain no values, since one may be a password.
-func readDefaults(file string) (map[string]string, error) {
-	f, err := os.Open(file)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	client, section := map[string]string{}, ""
-	lines := bufio.NewScanner(f)
-	for lines.Scan() {
-		line := strings.TrimSpace(lines.Text())
-		switch {
-		case line == "", line[0] == '#', line[0] == ';', line[0] == '!':
-		case line[0] == '[':
-			section = strings.Trim(line, "[] \t")
-		case section == "client" || section == "client-mariadb":
-			name, value, _ := strings.Cut(line, "=")
-			client[strings.ReplaceAll(strings.TrimSpace(name), "_", "-")] = unquote(strings.TrimSpace(value))
-		}
-	}
-	return client, lines.Err()
-}
-
-// unquote removes the quotes around a value.
-func unquote(s string) string {
-	if len(s) >= 2 && (s[0] == '"' || s[0] == '\'') && s[len(s)-1] == s[0] {
-		s = s[1 : len(s)-1]
-	}
-	return s
 }
 
 // address returns the URL without secrets.

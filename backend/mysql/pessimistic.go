@@ -17,11 +17,12 @@ import (
 // (see correctLeases).
 //
 // The lease is the time for which the server keeps a silent connection. It starts with the last
-// statement.
+// statement. So the lock goes on if the transaction must end early, see tableWatch.
 type transaction struct {
 	granted
 	s    *session
 	lost chan error
+	open *tableWatch // nil after the transaction has ended
 
 	renewals chan chan<- renewal // from Renew to keep
 	stop     context.CancelFunc  // ends keep
@@ -55,12 +56,12 @@ func (a *acquisition) lockRow(ctx context.Context, g granted) (backend.Hold, err
 	var rows []values
 	var err error
 	for range lateSignals {
-		rows, err = a.both(ctx, setting, nil, lockIt, args)
-		if number(err) != interrupted && (len(rows) != 1 || !rows[0].null(1)) { // an interrupted GET_LOCK returns NULL
+		rows, err = a.queryAll(ctx, statement{text: setting}, statement{lockIt, args}, statement{text: countStatements})
+		if number(err) != interrupted && (len(rows) == 0 || !rows[0].null(1)) { // an interrupted GET_LOCK returns NULL
 			break
 		}
 	}
-	if err == nil && (len(rows) != 1 || rows[0].number(0) != 1 || rows[0].number(1) != 1) { // an earlier connection of this request still has the alive lock
+	if err == nil && (len(rows) == 0 || rows[0].number(0) != 1 || rows[0].number(1) != 1) { // an earlier connection of this request still has the alive lock
 		err = a.b.queueLockTaken()
 	}
 	if err != nil {
@@ -72,6 +73,7 @@ func (a *acquisition) lockRow(ctx context.Context, g granted) (backend.Hold, err
 	keepCtx, stop := context.WithCancel(context.Background())
 	t := &transaction{
 		granted: g, s: s, lost: make(chan error, 1), renewals: make(chan chan<- renewal), stop: stop, stopped: make(chan struct{}),
+		open: &tableWatch{atStart: parseCounts(rows[1:])},
 	}
 	go t.keep(keepCtx)
 	return t, nil
@@ -106,25 +108,46 @@ func (t *transaction) keep(ctx context.Context) {
 	}
 }
 
-// ping asks whether the connection is still the same, and whether somebody has revoked the lock. It
+// ping asks whether the connection is still the same, and whether the lock was revoked or has vanished. It
 // waits until the lease ends, since the lock is lost with the connection.
 func (t *transaction) ping(left time.Duration) error {
 	ctx, cancel := context.WithTimeout(context.Background(), left)
 	defer cancel()
-	v, err := t.s.one(ctx, "SELECT CONNECTION_ID(), (SELECT COUNT(*) FROM "+table+byKey+")", revokedNS, t.holder.Token)
+	v, err := t.s.one(ctx, "SELECT CONNECTION_ID(), (SELECT token FROM "+table+byKey+"), (SELECT holders FROM "+table+byKey+")",
+		t.lock.ns, t.lock.name, revokedNS, t.holder.Token)
 	if err == nil {
 		err = t.s.identify(v.unsigned(0))
 	}
+	if err == nil {
+		err = t.giveWay(ctx)
+	}
 	switch {
+	case number(err) == noSuchTable, err == nil && v.text(1) != t.holder.Token:
+		return backend.ErrLost
 	case err != nil && (t.s.broken || !backend.Retryable(err)):
 		t.s.close()
 		return fmt.Errorf("%w: its connection is lost (%v)", backend.ErrLost, err)
 	case err != nil:
 		return err
-	case v.number(1) > 0:
-		return backend.ErrRevoked
+	case !v.null(2):
+		return backend.RevokedBy(v.text(2))
 	}
 	return nil
+}
+
+// giveWay ends the transaction if a dump or a restore may be waiting for it.
+func (t *transaction) giveWay(ctx context.Context) error {
+	if t.open == nil {
+		return nil
+	}
+	rows, err := t.s.query(ctx, countStatements)
+	if err != nil || !t.open.needed(t.b, parseCounts(rows)) {
+		return err
+	}
+	if _, err = t.s.exec(ctx, "SET autocommit = 1"); err == nil {
+		t.open = nil
+	}
+	return err
 }
 
 // Renew implements backend.Hold: it pings the server.
@@ -148,9 +171,14 @@ func (t *transaction) Renew(ctx context.Context) (backend.Lease, error) {
 // Lost implements backend.LossReporter.
 func (t *transaction) Lost() <-chan error { return t.lost }
 
-// Release implements backend.Hold. After a loss of the connection, it frees the row through another
-// one, since the command has ended and nobody needs to wait longer.
+// Release implements backend.Hold.
 func (t *transaction) Release(ctx context.Context, ran *backend.Result) error {
+	return t.Detach(ctx, 0, ran)
+}
+
+// Detach implements backend.Detacher. After a loss of the connection, it frees the row through another
+// one, since the command has ended and nobody needs to wait longer.
+func (t *transaction) Detach(ctx context.Context, left time.Duration, ran *backend.Result) error {
 	t.stop()
 	select {
 	case <-t.stopped: // until now it may have used the connection
@@ -158,13 +186,17 @@ func (t *transaction) Release(ctx context.Context, ran *backend.Result) error {
 		_ = t.s.net.Close()
 		<-t.stopped
 	}
+	if left > 0 && t.err == nil {
+		t.err = t.ping(statementLimit) // it may have been revoked since the last one
+	}
+	if errors.Is(t.err, backend.ErrRevoked) {
+		left = 0
+	}
 	err := contend.Release(ctx, func(ctx context.Context) error {
 		if !t.s.broken {
-			return t.commit(ctx, ran)
+			return t.commit(ctx, left, ran)
 		}
-		return t.b.with(ctx, func(s *session) error {
-			return s.remove(ctx, t.lock, func(st *state) error { return st.Release(st.now, t.holder.Token, ran) })
-		})
+		return t.b.with(ctx, func(s *session) error { return t.leave(ctx, s, left, ran) })
 	})
 	t.b.park(t.s)
 	if errors.Is(t.err, backend.ErrRevoked) {
@@ -179,10 +211,13 @@ func (t *transaction) Release(ctx context.Context, ran *backend.Result) error {
 
 // commit frees the row in the transaction that has locked it. After an error the connection is
 // closed, so that another one can free the row.
-func (t *transaction) commit(ctx context.Context, ran *backend.Result) error {
-	err := t.releaseRow(ctx, t.s, ran)
+func (t *transaction) commit(ctx context.Context, left time.Duration, ran *backend.Result) error {
+	freed, err := t.freeRow(ctx, t.s, left, ran)
 	if err == nil {
 		_, err = t.s.exec(ctx, fmt.Sprintf("SET autocommit = 1, wait_timeout = %d", int(idleLimit.Seconds())))
+	}
+	if err == nil && !freed {
+		err = t.leave(ctx, t.s, left, ran)
 	}
 	if err != nil {
 		t.s.close()
@@ -193,21 +228,11 @@ func (t *transaction) commit(ctx context.Context, ran *backend.Result) error {
 }
 
 // revokedNS is the namespace of rows that revoke a transaction, since its own row is locked. Their
-// names are tokens. No other namespace contains a control character.
+// names are tokens, and their text says who revoked. No namespace of locks contains a control character.
 const revokedNS = "\x00revoked"
 
 // markRevoked tells a transaction to stop its command.
 func (s *session) markRevoked(ctx context.Context, token string) error {
-	id := lockID{ns: revokedNS, name: token}
-	st, err := s.load(ctx, id)
-	if err == nil {
-		_, err = s.write(ctx, id, st)
-	}
+	_, err := s.swapText(ctx, lockID{ns: revokedNS, name: token}, 0, backend.Revoker(ctx), 0)
 	return err
-}
-
-// isMarkedRevoked reports whether markRevoked was called for token.
-func (s *session) isMarkedRevoked(ctx context.Context, token string) (bool, error) {
-	v, err := s.one(ctx, "SELECT COUNT(*) FROM "+table+byKey, revokedNS, token)
-	return err == nil && v.number(0) > 0, err
 }

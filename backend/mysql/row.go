@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -17,16 +18,21 @@ import (
 type state struct {
 	record.Record
 	exists     bool             // the table has a row for the lock
+	inserted   bool             // this request has added the row
 	version    uint64           // changes with the row
 	now        record.Time      // on the server's clock, before the row was read
 	read       boottime.Instant // on our clock, after the row was read
 	got        []bool           // which of the named locks we have
 	unreadable bool             // somebody has the lock, but the list of holders is damaged
+	newer      error            // set if a later release has written the row
+	readOnly   bool             // the server is a replica
+	marked     bool             // somebody has the shared mark
 }
 
-// columns are the columns that parse expects.
-var columns = nowMicro + ", CONNECTION_ID(), version, fence, token, holders, last_run, " +
-	micro("since") + ", " + micro("expires") + ", ttl_us"
+// columns returns the columns that parse expects, with this expression for the last run.
+func columns(lastRun string) string {
+	return nowMicro + ", CONNECTION_ID(), version, fence, token, holders, " + lastRun + ", " + micro("since") + ", " + micro("expires") + ", ttl_us"
+}
 
 // Positions in columns.
 const (
@@ -40,18 +46,29 @@ const (
 	colSince
 	colExpires
 	colTTL
-	colNamedLocks // the first of any number
+	colMore // the first one that a statement adds
 )
 
-// read reads a lock, and takes those named locks that are free.
+// read reads a lock, and takes those named locks that are free. Without a table the lock has no row.
 func (s *session) read(ctx context.Context, id lockID, namedLocks ...string) (*state, error) {
-	text, args := "SELECT "+columns, []any(nil)
+	const colWritable, colMark, colNamedLocks = colMore, colMore + 1, colMore + 2
+	more, args := ", "+writable+", IS_USED_LOCK(?)", []any{id.sharedMark()}
 	for _, name := range namedLocks {
-		text, args = text+", "+getLock, append(args, name, name)
+		more, args = more+", "+getLock, append(args, name, name)
 	}
-	// The join returns one row even if the table does not contain the lock.
-	text += " FROM (SELECT 1 AS one) AS one LEFT JOIN " + table + " ON ns = ? AND name = ?"
-	rows, err := s.query(ctx, text, append(args, id.ns, id.name)...)
+	query := func() ([]values, error) { // the join returns one row even if the table does not contain the lock
+		return s.query(ctx, "SELECT "+columns(s.b.lastRun())+more+" FROM (SELECT 1 AS one) AS one LEFT JOIN "+table+" ON ns = ? AND name = ?",
+			append(args, id.ns, id.name)...)
+	}
+	rows, err := query()
+	switch number(err) {
+	case noSuchTable:
+		rows, err = s.query(ctx, "SELECT "+nowMicro+", CONNECTION_ID()"+strings.Repeat(", NULL", colMore-colVersion)+more, args...)
+	case noSuchColumn:
+		if err = s.upgrade(ctx); err == nil {
+			rows, err = query()
+		}
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -62,6 +79,7 @@ func (s *session) read(ctx context.Context, id lockID, namedLocks ...string) (*s
 	if err != nil {
 		return nil, err
 	}
+	st.readOnly, st.marked = rows[0].number(colWritable) != 1, !rows[0].null(colMark)
 	for i := range namedLocks {
 		got, err := s.gotLock(rows[0], colNamedLocks+i)
 		if err != nil {
@@ -79,19 +97,12 @@ func (s *session) parse(v values) (*state, error) {
 	}
 	st := parse(v)
 	st.read = s.b.clock()
-	return st, nil
+	return st, st.newer
 }
 
-// load reads a lock and corrects its leases. Without a table the lock is free.
+// load reads a lock and corrects its leases.
 func (s *session) load(ctx context.Context, id lockID, namedLocks ...string) (*state, error) {
 	st, err := s.read(ctx, id, namedLocks...)
-	if number(err) == noSuchTable {
-		v, err := s.one(ctx, "SELECT "+nowMicro)
-		if err != nil {
-			return nil, err
-		}
-		return &state{now: record.Time(v.number(0))}, nil
-	}
 	if err != nil {
 		return nil, err
 	}
@@ -112,14 +123,21 @@ func parse(v values) *state {
 		return st
 	}
 	st.exists, st.version, st.Fence = true, v.unsigned(colVersion), v.unsigned(colFence)
-	if text := v.text(colLastRun); text != "" && json.Unmarshal([]byte(text), &st.Last) != nil {
+	token := v.text(colToken)
+	lastErr, holdersErr := decodeColumn(v.text(colLastRun), &st.Last), decodeColumn(v.text(colHolders), &st.Holders)
+	for _, err := range []error{lastErr, holdersErr} {
+		if errors.Is(err, backend.ErrNewerFormat) {
+			st.newer = err
+		}
+	}
+	if lastErr != nil {
 		st.Last = nil
 	}
-	token := v.text(colToken)
 	if token == "" {
+		st.Holders = nil
 		return st
 	}
-	if text := v.text(colHolders); text != "" && json.Unmarshal([]byte(text), &st.Holders) != nil {
+	if holdersErr != nil {
 		st.Holders, st.unreadable = nil, true
 	}
 	if len(st.Holders) == 0 || token != sharedToken && token != st.Holders[0].Token { // an SQL program wrote the token
@@ -134,30 +152,34 @@ func parse(v values) *state {
 	return st
 }
 
-// setColumns sets all columns but the key and the version. Its values come from encode.
-const setColumns = "token = ?, holders = ?, last_run = ?, fence = ?, since = " + at + ", expires = " + at + ", ttl_us = ?, updated_at = " + now
+// setColumns sets all columns but the key, the version and the last run. Its values come from encode.
+const setColumns = "token = ?, holders = ?, fence = ?, since = " + at + ", expires = " + at + ", ttl_us = ?, updated_at = " + now
 
 // write stores the state if nobody has changed the row since it was read, and reports whether it did.
 func (s *session) write(ctx context.Context, id lockID, st *state) (bool, error) {
-	// An existing row stays as it is. Because of the last clause, the server also checks the right
-	// to UPDATE: without it nobody could renew or release the lock.
-	text, next := "INSERT INTO "+table+" SET "+setColumns+", ns = ?, name = ?, version = ? ON DUPLICATE KEY UPDATE version = version", max(st.Fence, uint64(st.now))
-	version := next
-	if st.exists {
-		text, next, version = "UPDATE "+table+" SET "+setColumns+", version = version + 1"+byKey+" AND version = ?", st.version+1, st.version
+	if st.readOnly {
+		return false, s.b.isReplica()
 	}
-	r, err := s.exec(ctx, text, append(st.encode(), id.ns, id.name, version)...)
+	set := " SET " + s.b.setLastRun(st.Last) + setColumns + ", version = ?"
+	next := max(st.version+1, st.Fence) // SQL programs and earlier releases derive the next fencing token from it
+	text, args := "UPDATE "+table+set+byKey+" AND version = ?", []any{next, id.ns, id.name, st.version}
+	if !st.exists {
+		// An existing row stays as it is. Because of the last clause, the server also checks the right
+		// to UPDATE: without it nobody could renew or release the lock.
+		text, args = "INSERT INTO "+table+set+", ns = ?, name = ? ON DUPLICATE KEY UPDATE version = version", args[:3]
+	}
+	r, err := s.exec(ctx, text, append(st.encode(), args...)...)
 	if err != nil || r.affected == 0 {
 		return false, err
 	}
-	st.exists, st.version = true, next
+	st.inserted, st.exists, st.version = !st.exists, true, next
 	return true, nil
 }
 
 // encode returns the values for setColumns.
 func (st *state) encode() []any {
 	if len(st.Holders) == 0 {
-		return []any{"", "", encode(st.Last), st.Fence, int64(st.now), int64(0), int64(0)}
+		return []any{"", "", st.Fence, int64(st.now), int64(0), int64(0)}
 	}
 	first, token, expires := st.Holders[0], sharedToken, record.Time(0)
 	if first.Mode.Kind == backend.Exclusive {
@@ -167,7 +189,7 @@ func (st *state) encode() []any {
 		expires = max(expires, cmp.Or(h.Expires, endless))
 	}
 	return []any{
-		token, encode(st.Holders), encode(st.Last), st.Fence, int64(first.Since), int64(min(expires, endless)), first.TTL.Microseconds(),
+		token, encode(st.Holders), st.Fence, int64(first.Since), int64(min(expires, endless)), first.TTL.Microseconds(),
 	}
 }
 
@@ -246,86 +268,4 @@ func encode(v any) string {
 		panic(err)
 	}
 	return string(text)
-}
-
-// aliveFor is how long a lease counts after its end if the holder's connection lives.
-const aliveFor = time.Second
-
-// correctLeases corrects the ends of leases, and stores them if later requests must know them.
-//
-//   - No lease may have more left than its TTL. The server's clock was set back then.
-//   - If a lease has ended but the holder's connection lives, the clock was set forward. The lease
-//     goes on, since the holder renews it.
-//   - If the lease of a transaction (mode=pessimistic) has lost its connection, it ends after its
-//     TTL. The holder needs that time to stop its command.
-//
-// No question is asked about the token own, which belongs to this request.
-func (s *session) correctLeases(ctx context.Context, id lockID, st *state, own string) error {
-	changed := false
-	var doubtful []*record.Holder
-	for i := range st.Holders {
-		h := &st.Holders[i]
-		if h.TTL > 0 && h.Expires > st.now.Add(h.TTL) {
-			h.Expires, changed = st.now.Add(h.TTL), true
-		}
-		if h.Owner.Kind == backend.Run && h.Expires <= st.now && h.Token != own {
-			doubtful = append(doubtful, h)
-		}
-	}
-	if len(doubtful) == 0 && !changed {
-		return nil
-	}
-	alive, err := s.alive(ctx, doubtful)
-	if err != nil {
-		return err
-	}
-	for i, h := range doubtful {
-		switch transaction := h.Expires == 0; {
-		case transaction && !alive[i]:
-			h.Expires, changed = st.now.Add(h.TTL), true
-		case !transaction && alive[i]:
-			h.Expires = st.now.Add(aliveFor)
-		}
-	}
-	if changed {
-		_, _ = s.write(ctx, id, st) // if this fails, the next client corrects it
-	}
-	return nil
-}
-
-// alive reports which of the holders have their alive locks.
-func (s *session) alive(ctx context.Context, holders []*record.Holder) ([]bool, error) {
-	if len(holders) == 0 {
-		return nil, nil
-	}
-	names := make([]any, len(holders))
-	for i, h := range holders {
-		names[i] = aliveLock(h.Token)
-	}
-	v, err := s.one(ctx, "SELECT IS_USED_LOCK(?)"+strings.Repeat(", IS_USED_LOCK(?)", len(names)-1), names...)
-	if err != nil {
-		return nil, err
-	}
-	list := make([]bool, len(holders))
-	for i := range list {
-		list[i] = !v.null(i)
-	}
-	return list, nil
-}
-
-// keepLeases makes leases last on our clock for as long as an earlier state said. They may seem
-// shorter because the server's clock was set forward since then.
-func (st *state) keepLeases(earlier *state) {
-	if earlier == nil {
-		return
-	}
-	for i := range st.Holders {
-		h := &st.Holders[i]
-		for _, e := range earlier.Holders {
-			if e.Token == h.Token && e.Expires != 0 && h.Expires != 0 {
-				left := e.Expires.Sub(earlier.now) - st.read.Sub(earlier.read)
-				h.Expires = max(h.Expires, st.now.Add(left))
-			}
-		}
-	}
 }

@@ -45,8 +45,7 @@ func (s *session) exec(ctx context.Context, statement string, args ...any) (resu
 	return result{affected, uint64(id)}, nil
 }
 
-// query runs a statement and returns all its rows. If there are several statements, it returns the
-// first rows and ignores errors of the statements after them.
+// query runs one or more statements, and returns all their rows.
 func (s *session) query(ctx context.Context, statement string, args ...any) ([]values, error) {
 	rows, err := s.conn.(driver.QueryerContext).QueryContext(ctx, statement, named(args))
 	if err != nil {
@@ -56,7 +55,13 @@ func (s *session) query(ctx context.Context, statement string, args ...any) ([]v
 	var all []values
 	for {
 		row := make(values, len(rows.Columns()))
-		switch err := rows.Next(row); err {
+		err := rows.Next(row)
+		if sets := rows.(driver.RowsNextResultSet); err == io.EOF && sets.HasNextResultSet() {
+			if err = sets.NextResultSet(); err == nil {
+				continue
+			}
+		}
+		switch err {
 		case nil:
 			for i, v := range row {
 				if text, ok := v.([]byte); ok {

@@ -27,6 +27,10 @@ const (
 	at       = epoch + " + INTERVAL ? MICROSECOND"
 	byKey    = " WHERE ns = ? AND name = ?"
 
+	// writable is false on a replica. The server itself lets administrators write there. MariaDB 12 has words
+	// in place of 0 and 1.
+	writable = "CONCAT(@@global.read_only) IN ('0', 'OFF')"
+
 	// never is the end of a lease that ends with its connection.
 	never = "'9999-12-31'"
 	// getLock takes a named lock if it is free. Without the first condition, a lock that was taken

@@ -19,6 +19,7 @@ const (
 	queueWait  = time.Hour        // one statement waits this long for the queue lock; the server may have a limit
 	longSleep  = 10 * time.Second // between two looks of the first waiter if all holders wake it
 	shortSleep = time.Second      // the same if another program has the lock, which wakes nobody
+	oneSleep   = time.Second      // a statement keeps the table open while it sleeps, and so delays a dump or a restore
 	afterLease = 2 * time.Millisecond
 
 	fastestCheck = 500 * time.Millisecond // of the connection of a waiter
@@ -31,6 +32,9 @@ const (
 func (a *acquisition) Wait(ctx context.Context) error {
 	if err := a.connect(ctx); err != nil {
 		return err
+	}
+	if a.seen == nil { // the first Try ran out of time
+		return nil
 	}
 	if a.waiting == 0 {
 		a.waiting = a.seen.now
@@ -48,13 +52,26 @@ func (a *acquisition) Wait(ctx context.Context) error {
 	if err := a.waitForCommit(ctx); err != nil {
 		return err
 	}
-	// If the row has changed since the last look, the statement does not sleep.
-	_, err := a.s.query(ctx, "SELECT "+comment+" SLEEP(?) FROM "+table+byKey+" AND version = ?",
-		fmt.Sprintf("%.3f", a.seen.nextLook().Seconds()), a.lock.ns, a.lock.name, a.seen.version)
-	if number(err) == interrupted { // a holder has woken us
+	err := a.sleep(ctx, comment)
+	if number(err) == interrupted || number(err) == noSuchTable { // a holder has woken us, or the lock has vanished
 		return nil
 	}
 	return err
+}
+
+// sleep lets the first waiter sleep until it is woken, the row changes, or a lease ends.
+func (a *acquisition) sleep(ctx context.Context, comment string) error {
+	from, key := " FROM "+table+byKey+" AND version = ?", []any{a.lock.ns, a.lock.name, a.seen.version}
+	if !a.seen.exists {
+		from, key = "", nil
+	}
+	for left := a.seen.nextLook(); left > 0; left -= oneSleep {
+		rows, err := a.s.query(ctx, fmt.Sprintf("SELECT %s SLEEP(%.3f)%s", comment, min(left, oneSleep).Seconds(), from), key...)
+		if err != nil || len(rows) != 1 || rows[0].number(0) != 0 {
+			return err
+		}
+	}
+	return nil
 }
 
 // waitForQueueLock waits for the queue lock, and sets a.s.hasQueueLock if it gets it. The server may give
@@ -73,7 +90,7 @@ func (a *acquisition) waitForQueueLock(ctx context.Context, comment string) erro
 // lock a little earlier, and until then others read the old row.
 func (a *acquisition) waitForCommit(ctx context.Context) error {
 	_, err := a.s.query(ctx, "SELECT version FROM "+table+byKey+" LOCK IN SHARE MODE", a.lock.ns, a.lock.name)
-	if rowIsLocked(err) || collided(err) { // Try finds out what it is
+	if rowIsLocked(err) || collided(err) || number(err) == noSuchTable { // Try finds out what it is
 		return nil
 	}
 	return err

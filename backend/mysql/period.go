@@ -1,0 +1,79 @@
+package mysql
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/dlock/dlock/backend"
+)
+
+var _ backend.PeriodStore = (*Backend)(nil)
+
+// periodNS returns the namespace of the rows with periods. They are in the table of the locks, since users may have rights
+// on no other one. The namespace of the locks may be as long as the column, so it is hashed.
+func (b *Backend) periodNS() string {
+	return fmt.Sprintf("\x00period %x", sha256.Sum256([]byte(b.opts.Namespace)))
+}
+
+// LoadPeriod implements backend.PeriodStore.
+func (b *Backend) LoadPeriod(ctx context.Context, name string) (p backend.PeriodRecord, err error) {
+	if err := backend.CheckName(name); err != nil {
+		return p, err
+	}
+	err = b.with(ctx, func(s *session) error {
+		v, err := s.one(ctx, "SELECT "+periodColumns+" FROM (SELECT 1 AS one) AS one LEFT JOIN "+table+" ON ns = ? AND name = ?", b.periodNS(), name)
+		if number(err) == noSuchTable {
+			v, err = s.one(ctx, "SELECT "+nowMicro+", NULL, NULL")
+		}
+		if err == nil {
+			p = parsePeriod(v)
+		}
+		return err
+	})
+	return p, err
+}
+
+// periodColumns are the columns that parsePeriod expects.
+const periodColumns = nowMicro + ", version, holders"
+
+func parsePeriod(v values) backend.PeriodRecord {
+	p := backend.PeriodRecord{Now: time.UnixMicro(v.number(0)), Version: v.text(1)}
+	if text := v.text(2); text != "" {
+		p.Text = []byte(text)
+	}
+	return p
+}
+
+// SwapPeriod implements backend.PeriodStore.
+func (b *Backend) SwapPeriod(ctx context.Context, name string, old backend.PeriodRecord, text []byte, keep time.Duration) (swapped bool, err error) {
+	if err := backend.CheckName(name); err != nil {
+		return false, err
+	}
+	version, _ := strconv.ParseUint(old.Version, 10, 64) // empty without a row
+	err = b.with(ctx, func(s *session) error {
+		swapped, err = s.swapText(ctx, lockID{ns: b.periodNS(), name: name}, version, string(text), keep)
+		return err
+	})
+	return swapped, err
+}
+
+// swapText stores text in a row that is not a lock, if the row still has this version, or is missing for version 0. All
+// releases delete rows long after updated_at, so that time lies keep in the future.
+func (s *session) swapText(ctx context.Context, id lockID, version uint64, text string, keep time.Duration) (bool, error) {
+	const until = now + " + INTERVAL ? SECOND"
+	args := []any{text, int64(keep.Seconds()), id.ns, id.name}
+	write := "INSERT INTO " + table + " (holders, updated_at, ns, name, token, version, fence, since, expires, ttl_us) SELECT ?, " + until +
+		", ?, ?, '', " + nowMicro + ", 0, " + now + ", " + now + ", 0 FROM DUAL WHERE " + writable + " ON DUPLICATE KEY UPDATE version = version"
+	if version != 0 {
+		write = "UPDATE " + table + " SET holders = ?, updated_at = " + until + ", version = version + 1" + byKey + " AND version = ? AND " + writable
+		args = append(args, version)
+	}
+	r, err := s.exec(ctx, write, args...)
+	if err == nil && r.affected == 0 {
+		err = s.refuseReplica(ctx)
+	}
+	return r.affected > 0, err
+}

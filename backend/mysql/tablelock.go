@@ -1,0 +1,80 @@
+package mysql
+
+import (
+	"context"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/dlock/dlock/backend"
+)
+
+// explainLimit is how long explainLock waits. NOWAIT does not apply to the lock of a table on MySQL.
+const explainLimit = 500 * time.Millisecond
+
+// explainLock explains why a renewal failed with err, since its row was locked. If a row that does
+// not exist is locked too, then it is the whole table, maybe by the command that runs.
+func (b *Backend) explainLock(ctx context.Context, err error) error {
+	probe := b.with(ctx, func(s *session) error {
+		ctx, cancel := context.WithTimeout(ctx, explainLimit)
+		defer cancel()
+		_, err := s.query(ctx, "SELECT version FROM "+table+byKey+" FOR UPDATE NOWAIT", revokedNS, "")
+		return err
+	})
+	if probe == nil {
+		return err
+	}
+	return &backend.ServiceError{Msg: b.opts.address() + ": the table " + table + " is locked, for example by mysqldump or " +
+		"FLUSH TABLES WITH READ LOCK. Keep the locks in a separate database, or use mysqldump --single-transaction, or mode=pessimistic",
+		Kind: backend.ErrUnavailable, Err: err, Unchanged: true}
+}
+
+// A dump or a restore needs the whole table, and would wait for the transaction of mode=pessimistic. Meanwhile it blocks
+// the tables of the application. A user without the right PROCESS cannot see that wait. But every user can read how
+// many such statements have started on the server.
+const countStatements = "SHOW GLOBAL STATUS WHERE Variable_name IN ('Com_lock_tables', " +
+	"'Com_drop_table', 'Com_drop_db', 'Com_alter_table', 'Com_rename_table', 'Com_truncate', 'Com_optimize')"
+
+// statementCounts is the answer to countStatements.
+type statementCounts struct{ lockTables, ddl uint64 }
+
+func parseCounts(rows []values) (c statementCounts) {
+	for _, v := range rows {
+		if strings.EqualFold(v.text(0), "Com_lock_tables") {
+			c.lockTables = v.unsigned(1)
+		} else {
+			c.ddl += v.unsigned(1)
+		}
+	}
+	return c
+}
+
+// tableWatch finds out whether another connection may be waiting for the whole table.
+type tableWatch struct {
+	atStart statementCounts // before the command started
+	probing atomic.Bool
+	blocked atomic.Bool
+}
+
+// needed reports whether the transaction must end. Nothing shows for which table a LOCK TABLES waits. A statement such as
+// DROP TABLE also blocks new readers, so a second connection can tell. That takes a second, and so runs beside the pings.
+func (w *tableWatch) needed(b *Backend, c statementCounts) bool {
+	if c.lockTables != w.atStart.lockTables || w.blocked.Load() {
+		return true
+	}
+	if c.ddl != w.atStart.ddl && !w.probing.Swap(true) {
+		go w.probe(b)
+	}
+	return false
+}
+
+func (w *tableWatch) probe(b *Backend) {
+	ctx, cancel := context.WithTimeout(context.Background(), statementLimit)
+	defer cancel()
+	err := b.with(ctx, func(s *session) error {
+		_, err := s.query(ctx, "SELECT version FROM "+table+byKey, revokedNS, "")
+		return err
+	})
+	w.blocked.Store(rowIsLocked(err))
+	w.probing.Store(false)
+}
