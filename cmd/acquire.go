@@ -1,18 +1,19 @@
 package cmd
 
 import (
+	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
 	"time"
 
-	"github.com/google/uuid"
 	"github.com/spf13/cobra"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/internal/acquire"
 	"github.com/dlock/dlock/internal/boottime"
+	"github.com/dlock/dlock/internal/held"
 	"github.com/dlock/dlock/internal/owner"
 	"github.com/dlock/dlock/runner"
 )
@@ -20,26 +21,29 @@ import (
 // acquireOptions are the options of dlock acquire.
 type acquireOptions struct {
 	lockFlags
-	name  string
-	json  bool
-	pid   count // 0: the lock belongs to no process
-	grace duration
+	name      string
+	json      bool
+	pid       count // 0: the lock belongs to no process
+	grace     duration
+	maxRun    duration
+	reentrant bool
 }
 
 const acquireExamples = `  dlock acquire --pid $$ nightly >/dev/null || exit    lock the rest of a script
 
   token=$(dlock acquire --ttl 10m deploy) || exit
-  dlock renew deploy "$token"
+  dlock run --token "$token" deploy -- ./deploy
   dlock release deploy "$token"`
 
 const acquireLong = `Take the lock NAME and print its token.
 
 With --pid, a background process renews the lock while process PID lives, and
 releases it afterwards. If the lock is lost, PID and its descendants are stopped
-before anyone else can get the lock.
+before anyone else can get the lock. dlock release ends the lock early.
 
 Without --pid, the lock expires after --ttl, unless you renew or release it
-before. dlock does not stop your script when the lock expires. On the file
+before. Run each step with dlock run --token, which renews the lock and stops
+the step if it is lost. Nothing stops other commands of your script. On the file
 backend, such a lock excludes dlock, but not flock(1).
 
 ` + acquireExitCodes
@@ -68,7 +72,9 @@ func newAcquireCmd(a *app, runF func(*acquireOptions) error) *cobra.Command {
 	o.addFlags(c.Flags())
 	c.Flags().Lookup("ttl").Usage = "the lock expires after `D`, unless it is renewed ($DLOCK_TTL)"
 	c.Flags().Var(&o.pid, "pid", "keep the lock until process `PID` ends; in a script, $$ is its own")
-	c.Flags().Var(&o.grace, "grace", "with --pid: to stop the process, send SIGTERM, and SIGKILL after `D` ($DLOCK_GRACE)")
+	c.Flags().Var(&o.grace, "grace", "with --pid: to stop the process, send SIGTERM, and SIGKILL after `D`"+graceLimit)
+	c.Flags().Var(&o.maxRun, "max-run", "with --pid: stop the process after `D`")
+	c.Flags().BoolVar(&o.reentrant, "reentrant", false, "with --pid: if the process or a parent already holds this lock, reuse it")
 	c.Flags().BoolVar(&o.json, "json", false, "print JSON: name, token, fence (the fencing token) and expires_in (seconds)")
 	return c
 }
@@ -77,13 +83,12 @@ func (o *acquireOptions) parse(flags flagSet, args []string) error {
 	if err := o.check(flags); err != nil {
 		return err
 	}
-	if flags.Changed("grace") && !flags.Changed("pid") {
-		return usageError("--grace needs --pid")
+	for _, name := range []string{"grace", "max-run", "reentrant"} {
+		if flags.Changed(name) && !flags.Changed("pid") {
+			return usageError("--%s needs --pid", name)
+		}
 	}
-	if err := errors.Join(
-		durationFromEnv(flags, "ttl", "DLOCK_TTL"),
-		durationFromEnv(flags, "grace", "DLOCK_GRACE"),
-	); err != nil {
+	if err := cmp.Or(leaseFromEnv(flags), checkMaxRun(flags, o.maxRun)); err != nil {
 		return err
 	}
 	if flags.Changed("pid") && o.pid < 1 {
@@ -93,7 +98,7 @@ func (o *acquireOptions) parse(flags flagSet, args []string) error {
 		return &exitError{code: exitUsage, msg: fmt.Sprintf("expected one lock name, got %d arguments", len(args)), hint: "usage: dlock acquire NAME"}
 	}
 	o.name = args[0]
-	return checkNoPath(o.name, "acquire")
+	return checkName(o.name)
 }
 
 func (a *app) acquire(o *acquireOptions) error {
@@ -103,34 +108,39 @@ func (a *app) acquire(o *acquireOptions) error {
 	if err != nil {
 		return err
 	}
-	defer b.Close()
-	req := backend.Request{
-		Name: o.name, Token: uuid.NewString(), Mode: o.mode(), TTL: time.Duration(o.ttl),
-		NoWait: o.noWait, Detached: true,
-		Owner: owner.Self(backend.Detached, nil, o.reason),
-	}
+	defer closeService(b)
+	req := o.request(o.name, owner.Self(backend.Detached, nil, o.reason), 0)
 	if err := o.checkLimits(b.Limits(), req); err != nil {
 		return err
 	}
 	if isNull(a.stdout) {
 		a.ui.advise(o.name, "the token goes to /dev/null, so nobody can release the lock before it expires")
 	}
-	hold, err := a.lock(b, req, &o.lockFlags, signals)
+	options := a.waitOptions(b, &o.lockFlags, signals, func(string) held.Options { return held.Options{} })
+	locks, err := a.lock(b, []backend.Request{req}, &o.lockFlags, options)
 	if err != nil {
 		return err
 	}
-	grant := hold.Grant()
-	if grant.Lease, err = acquire.Fresh(hold); err != nil {
-		err = &exitError{code: exitLost, msg: fmt.Sprintf("lost before the token was printed: %v", err)}
-	} else if err = a.printGrant(o, grant); err == nil {
+	return a.handOver(o, locks[0])
+}
+
+// handOver prints the token, with which the caller keeps the lock from now on. After an error it releases the lock.
+func (a *app) handOver(o *acquireOptions, l *held.Lock) (err error) {
+	if err = l.Stop(); err != nil {
+		err = lostToken(err)
+	} else if err = a.printGrant(o, l.Grant()); err == nil {
 		return nil
 	} else {
 		err = &exitError{code: exitUnavailable, msg: fmt.Sprintf("cannot print the token, so the lock was released: %v", err)}
 	}
-	if failed := acquire.Undo(hold); failed != nil && !errors.Is(failed, backend.ErrLost) {
+	if failed := l.Release(context.Background(), nil); failed != nil && !errors.Is(failed, backend.ErrLost) {
 		a.ui.warn(o.name, "could not be released, and expires after --ttl: %v", failed)
 	}
 	return err
+}
+
+func lostToken(err error) error {
+	return &exitError{code: exitLost, msg: fmt.Sprintf("lost before the token was printed: %v", err)}
 }
 
 // isNull reports whether a stream is /dev/null. Go opens that if the parent closed the stream.

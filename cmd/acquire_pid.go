@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/google/uuid"
-
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/internal/background"
 	"github.com/dlock/dlock/internal/owner"
@@ -52,35 +50,32 @@ func (a *app) keepLock(o *acquireOptions, link *background.Link, signals *runner
 	if err != nil {
 		return err
 	}
-	defer b.Close()
-	limits := b.Limits()
-	req := backend.Request{
-		Name: o.name, Token: uuid.NewString(), Mode: o.mode(), TTL: time.Duration(o.ttl), Grace: time.Duration(o.grace),
-		NoWait: o.noWait, Owner: owner.Of(link.Process, o.reason),
-	}
-	if err := o.checkLimits(limits, req); err != nil {
+	defer closeService(b)
+	req := o.request(o.name, owner.Of(link.Process, o.reason), o.grace)
+	if err := o.checkLimits(b.Limits(), req); err != nil {
 		return err
 	}
 	signals.Await()
 	if err := guard.Await(); err != nil {
 		return err
 	}
-	hold, err := a.lock(b, req, &o.lockFlags, signals)
+	run := &runOptions{lockFlags: o.lockFlags, name: o.name, grace: o.grace, maxRun: o.maxRun, onLost: "kill"}
+	events := &runEvents{ui: a.ui, opts: run}
+	locks, err := a.takeForJob(b, []backend.Request{req}, run, signals, events)
 	if err != nil {
 		return err
 	}
-	lock := session.Lock{Hold: hold, Name: o.name, Namespace: a.settings.namespace, Mode: req.Mode, Service: limits}
-	out, err := session.Run(lock, session.Job{
-		Process: link.Process, Signals: signals, Guard: guard, Grace: time.Duration(o.grace),
-		Started: func() error {
-			if err := a.printGrant(o, hold.Grant()); err != nil {
+	out, err := session.Run(a.sessionLocks(b, locks), session.Job{
+		Process: link.Process, Signals: signals, Guard: guard, Grace: time.Duration(o.grace), MaxRun: time.Duration(o.maxRun),
+		Started: func(*runner.Command) error {
+			if err := a.printGrant(o, locks[0].Grant()); err != nil {
 				return &exitError{code: exitUnavailable, msg: fmt.Sprintf("cannot print the token, so the lock was released: %v", err)}
 			}
 			a.ui.flush()
 			a.ui.out = link.Stderr()
 			return link.Detach(0)
 		},
-	}, &runEvents{ui: a.ui, opts: &runOptions{name: o.name, onLost: "kill"}})
+	}, events)
 	if errors.Is(err, runner.ErrNoProcess) {
 		return usageError("--pid: %v", err)
 	} else if err != nil {

@@ -51,14 +51,21 @@ func completeValues(c *cobra.Command, flag string, values ...string) {
 	_ = c.RegisterFlagCompletionFunc(flag, cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp)) // fails only for a flag that does not exist
 }
 
+// completeNameFlags completes the values of flags with the names of existing locks.
+func (a *app) completeNameFlags(c *cobra.Command, flags ...string) {
+	for _, flag := range flags {
+		_ = c.RegisterFlagCompletionFunc(flag, a.completeNames) // fails only for a flag that does not exist
+	}
+}
+
 // completeNames completes the first argument with the names of existing locks. It returns none if the lock service is
 // slow or down. It leaves out names that a shell would not take as they are: bash inserts the part that several names
 // share without quotes, and evaluates it at the next completion. Somebody else may have chosen these names.
 func (a *app) completeNames(c *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
-	if len(args) > 0 && c.Name() == "run" {
+	if c.Name() == "run" && (len(args) > 0 || c.Flags().Changed("path")) {
 		return nil, cobra.ShellCompDirectiveDefault // the command and its files
 	}
-	if len(args) > 0 && c.Name() != "inspect" || a.loadSettings(c.Flags()) != nil {
+	if len(args) > 0 && c.Name() != "inspect" && c.Name() != "forget" || a.loadSettings(c.Flags()) != nil {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
 	b, err := a.open()

@@ -10,8 +10,10 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/internal/acquire"
+	"github.com/dlock/dlock/internal/held"
 	"github.com/dlock/dlock/internal/session"
 	"github.com/dlock/dlock/internal/status"
+	"github.com/dlock/dlock/internal/text"
 	"github.com/dlock/dlock/runner"
 )
 
@@ -28,28 +30,35 @@ const (
 
 // The exit codes of each subcommand, for its help.
 const (
-	commonExitCodes = `
-  64   usage error, or the holders use a different --slots value
+	commonExitCodes = usageExitCode + failureExitCodes
+	takingExitCodes = usageExitCode + ", or the holders use a different --slots value" + failureExitCodes
+	usageExitCode   = `
+  64   usage error`
+	failureExitCodes = `
   69   the lock service is unreachable or failing
   70   internal error in dlock; please report it`
 	busyExitCode = `
   75   busy: the lock was not acquired in time (choose another code with -E)`
+	expiredExitCode = `
+  76   lost: the lock has expired or was released`
 	deniedExitCode = `
   77   permission denied by the lock service`
 
 	runExitCodes = `Exit codes:
-  the exit code of COMMAND, or 128+n if signal n ended it` + commonExitCodes + busyExitCode + `
-  76   lost: the lock was lost while COMMAND was running` + deniedExitCode + `
+  the exit code of COMMAND, or 128+n if signal n ended it` + takingExitCodes + busyExitCode + `
+  76   lost: the lock was lost, or a newer run with --replace came` + deniedExitCode + `
   124  --max-run reached
   126  COMMAND is not executable
   127  COMMAND was not found
 COMMAND may use the same codes. To tell them apart, use --report.`
 	acquireExitCodes = `Exit codes:
-  0    acquired` + commonExitCodes + busyExitCode + `
+  0    acquired` + takingExitCodes + busyExitCode + `
   76   lost: the lock was lost before its token was printed` + deniedExitCode
-	tokenExitCodes = `Exit codes:
+	renewExitCodes = `Exit codes:
+  0    done` + commonExitCodes + expiredExitCode + deniedExitCode
+	releaseExitCodes = `Exit codes:
   0    done` + commonExitCodes + `
-  76   lost: the lock has expired or was released` + deniedExitCode
+  75   with --wait: the holder still has the lock` + expiredExitCode + deniedExitCode
 	benchExitCodes = `Exit codes:
   0    measured
   1    two holders at once, or a fencing token that did not grow` + commonExitCodes + deniedExitCode
@@ -61,7 +70,7 @@ COMMAND may use the same codes. To tell them apart, use --report.`
   1    with --strict: there are warnings` + commonExitCodes
 )
 
-// reserved lists the codes that -E refuses because they have another meaning.
+// reserved lists the codes that -E and --skipped-exit-code refuse because they have another meaning.
 var reserved = []int{exitUsage, exitUnavailable, exitInternal, exitLost, exitDenied, exitMaxRun, 126, 127}
 
 // exitError ends dlock with a code, after one line and a hint for the user.
@@ -104,7 +113,7 @@ func (a *app) exitCode(err error) int {
 	switch {
 	case e.msg == "" || e.mild && a.ui.quiet:
 	case e.code == 0: // busy, with --busy-exit-code 0
-		a.ui.note(e.lock, "%s", e.msg)
+		a.ui.progress(e.lock, "%s", e.msg)
 	default:
 		a.ui.fail(e.lock, e.msg, e.hint)
 	}
@@ -121,7 +130,7 @@ func (a *app) explain(lock string, err error) *exitError {
 		exit    *exitError
 		stopped *acquire.SignalError
 		start   *runner.StartError
-		early   *acquire.EarlyLossError
+		early   *held.EarlyLossError
 		busy    *backend.BusyError
 		path    *fs.PathError
 		e       = &exitError{lock: lock, msg: strings.TrimPrefix(err.Error(), backend.ErrInvalid.Error()+": ")}
@@ -141,6 +150,12 @@ func (a *app) explain(lock string, err error) *exitError {
 		e.code = exitLost
 	case errors.Is(err, backend.ErrRunning):
 		e.code, e.hint = exitUsage, "to stop that process and free the lock: "+a.settings.next("release --force", lock)
+	case errors.Is(err, backend.ErrNewerFormat):
+		e.code, e.hint = exitUnavailable, "compare the hosts that use this lock: dlock version"
+	case a.path != "" && errors.Is(err, backend.ErrDenied): // doctor would check another place
+		e.code = exitDenied
+	case a.path != "" && errors.Is(err, backend.ErrUnavailable):
+		e.code = exitUnavailable
 	case errors.Is(err, backend.ErrDenied):
 		e.code, e.hint = exitDenied, "check the user that runs dlock, and its rights; for details: "+a.settings.next("doctor")
 	case errors.Is(err, backend.ErrInvalid), errors.Is(err, backend.ErrUnsupported):
@@ -159,7 +174,7 @@ func (a *app) explain(lock string, err error) *exitError {
 func (a *app) busy(lock string, busy *backend.BusyError, code int) *exitError {
 	e := &exitError{
 		code: code, lock: lock, mild: true, outcome: outcomeBusy, msg: "busy: " + status.DescribeHolders(busy.Holders, busy.Ahead),
-		hint: "wait for it with -w 5m; for details: " + a.settings.next("inspect", lock),
+		hint: "wait for it with -w 5m; for details: " + a.inspectCommand(lock),
 	}
 	for _, h := range busy.Holders {
 		if status.Stuck(h) {
@@ -170,6 +185,14 @@ func (a *app) busy(lock string, busy *backend.BusyError, code int) *exitError {
 		e.hint = "" // the user accepts a busy lock
 	}
 	return e
+}
+
+// inspectCommand returns the command that shows a lock.
+func (a *app) inspectCommand(lock string) string {
+	if a.path != "" {
+		return "dlock inspect --path " + text.ShellQuote(a.path)
+	}
+	return a.settings.next("inspect", lock)
 }
 
 // dieOf returns the signal that must end dlock itself after Ctrl-C in a terminal, so that a shell

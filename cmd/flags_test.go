@@ -16,13 +16,14 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/services"
+	"github.com/dlock/dlock/internal/schedule"
 )
 
 // withoutVariables removes the variables of the developer who runs the tests.
 func withoutVariables(t *testing.T) {
 	t.Helper()
 	for _, v := range os.Environ() {
-		if name, _, _ := strings.Cut(v, "="); strings.HasPrefix(name, "DLOCK_") || name == "SHELL" {
+		if name, _, _ := strings.Cut(v, "="); strings.HasPrefix(name, "DLOCK_") || name == "SHELL" || name == "CI" {
 			t.Setenv(name, "")
 			os.Unsetenv(name)
 		}
@@ -40,11 +41,14 @@ func quietApp() *app { return newApp(strings.NewReader(""), io.Discard, io.Disca
 
 func TestRunFlags(t *testing.T) {
 	withoutVariables(t)
+	every := func(flag string, d time.Duration, retry bool) oncePerFlags {
+		return oncePerFlags{period: flag, options: schedule.Options{Period: schedule.Every(d), RetryFailed: retry}}
+	}
 	for line, change := range map[string]func(*runOptions){
 		"j true":                              func(*runOptions) {},
 		"j -- true":                           func(*runOptions) {},
-		"-- j true":                           func(*runOptions) {},
-		"-o j true":                           func(*runOptions) {},
+		"-- j true":                           func(o *runOptions) { o.afterDash = true },
+		"-o j true":                           func(o *runOptions) { o.closes = true },
 		"-n j true":                           func(o *runOptions) { o.noWait = true },
 		"--nb j true":                         func(o *runOptions) { o.noWait = true },
 		"--nonblock j true":                   func(o *runOptions) { o.noWait = true },
@@ -56,14 +60,21 @@ func TestRunFlags(t *testing.T) {
 		"-e j true":                           func(o *runOptions) { o.exclusive = true },
 		"--slots 3 j true":                    func(o *runOptions) { o.slots, o.slotsSet = 3, true },
 		"-E 0 j true":                         func(o *runOptions) { o.busyCode = 0 },
-		"--ttl 1h j true":                     func(o *runOptions) { o.ttl = duration(time.Hour) },
+		"--ttl 1h j true":                     func(o *runOptions) { o.ttl, o.ttlSet = duration(time.Hour), true },
 		"--grace 0 j true":                    func(o *runOptions) { o.grace, o.graceSet = 0, true },
-		"--once-per 30 j true":                func(o *runOptions) { o.oncePer = duration(30 * time.Second) },
-		"--once-per 1h --retry-failed j true": func(o *runOptions) { o.oncePer, o.retry = duration(time.Hour), true },
+		"--once-per 30 j true":                func(o *runOptions) { o.oncePer = every("30", 30*time.Second, false) },
+		"--once-per 1h --retry-failed j true": func(o *runOptions) { o.oncePer = every("1h", time.Hour, true) },
 		"--max-run 2h j true":                 func(o *runOptions) { o.maxRun = duration(2 * time.Hour) },
 		"--reentrant j true":                  func(o *runOptions) { o.reentrant = true },
 		"--on-lost warn j true":               func(o *runOptions) { o.onLost = "warn" },
 		"--background kill j true":            func(o *runOptions) { o.background = "kill" },
+		"--survivors kill j true":             func(o *runOptions) { o.background = "kill" },
+		"--min-hold 1m j true":                func(o *runOptions) { o.minHold = duration(time.Minute) },
+		"--min-hold 0 --reentrant j true":     func(o *runOptions) { o.reentrant = true },
+		"--also a,b --also c j true":          func(o *runOptions) { o.also = []string{"a,b", "c"} },
+		"--token t j true":                    func(o *runOptions) { o.token.value = "t" },
+		"--path j true":                       func(o *runOptions) { o.path, o.named = "j", true },
+		"/a/b true":                           func(o *runOptions) { o.name = "/a/b" },
 		"--reason why j true":                 func(o *runOptions) { o.reason = "why" },
 		"j true -n --ttl 5":                   func(o *runOptions) { o.command = []string{"true", "-n", "--ttl", "5"} },
 		"j -- true -- x":                      func(o *runOptions) { o.command = []string{"true", "--", "x"} },
@@ -72,7 +83,7 @@ func TestRunFlags(t *testing.T) {
 		"j -c line":                           func(o *runOptions) { o.command = []string{"/bin/sh", "-c", "line"} },
 		"j --command line":                    func(o *runOptions) { o.command = []string{"/bin/sh", "-c", "line"} },
 		"j -- -c line":                        func(o *runOptions) { o.command = []string{"-c", "line"} },
-		"-- -n true":                          func(o *runOptions) { o.name = "-n" },
+		"-- -n true":                          func(o *runOptions) { o.name, o.afterDash = "-n", true },
 	} {
 		want := &runOptions{
 			lockFlags: lockFlags{ttl: duration(30 * time.Second), busyCode: exitBusy},
@@ -107,7 +118,7 @@ func TestRunVariables(t *testing.T) {
 func TestOtherFlags(t *testing.T) {
 	withoutVariables(t)
 	lock := lockFlags{ttl: duration(30 * time.Second), busyCode: exitBusy}
-	token := tokenFlags{name: "j", token: "t"}
+	token := tokenFlags{name: "j", token: tokenSource{value: "t"}}
 	var got any
 	a := quietApp()
 	for _, c := range []struct {
@@ -264,7 +275,7 @@ func TestUnsupportedRequests(t *testing.T) {
 		{flags: lockFlags{ttl: duration(24 * time.Hour)}, want: "must be between 1s and 1h, not 1d"},
 		{flags: lockFlags{ttl: minute}, detached: true, want: "dlock acquire does not work with this backend: the lock ends with its connection"},
 	} {
-		req := backend.Request{Name: "j", Token: uuid.NewString(), Mode: c.flags.mode(), Detached: c.detached}
+		req := backend.Request{Name: "j", Token: uuid.NewString(), Mode: c.flags.mode(), TTL: time.Duration(c.flags.ttl), Detached: c.detached}
 		err := c.flags.checkLimits(limits, req)
 		if c.want == "" {
 			if err != nil {

@@ -17,7 +17,9 @@ var flagGroups = []struct {
 }{
 	{"Waiting", []string{"no-wait", "wait", "max-waiters", "replace", "busy-exit-code"}},
 	{"Sharing", []string{"shared", "exclusive", "slots"}},
-	{"The job", []string{"max-run", "once-per", "retry-failed", "grace", "background", "reason", "report"}},
+	{"Which locks", []string{"also", "also-shared", "path", "token", "token-file"}},
+	{"The job", []string{"max-run", "grace", "background", "reason", "report"}},
+	{"Periodic jobs", []string{"once-per", "time-zone", "aligned", "retry-failed", "skipped-exit-code", "min-hold"}},
 	{"The lease", []string{"ttl"}},
 	{"Common", []string{"backend", "backend-file", "quiet", "verbose", "help", "version"}},
 	{"Advanced", []string{"on-lost", "reentrant", "report-fd", "namespace", "log-format"}},

@@ -96,7 +96,7 @@ func newInspectCmd(a *app, runF func(*inspectOptions) error) *cobra.Command {
 // check validates the options.
 func (o *inspectOptions) check(flags flagSet) error {
 	for _, name := range o.names {
-		if err := checkNoPath(name, "inspect"); err != nil {
+		if err := checkName(name); err != nil {
 			return err
 		}
 	}

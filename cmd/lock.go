@@ -1,6 +1,7 @@
 package cmd
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/internal/acquire"
+	"github.com/dlock/dlock/internal/held"
 	"github.com/dlock/dlock/internal/status"
 	"github.com/dlock/dlock/internal/text"
 	"github.com/dlock/dlock/runner"
@@ -43,34 +45,58 @@ func checkTTL(ttl duration, limits backend.Limits) error {
 	return nil
 }
 
-// lock acquires the lock and reports progress. Signals cancel it.
-func (a *app) lock(b backend.Backend, req backend.Request, f *lockFlags, signals *runner.Signals) (backend.Hold, error) {
-	service := status.DescribeService(b.Limits())
-	a.ui.detail(req.Name, "lock service: %s", service)
-	a.hintElsewhere(b, req.Name)
-	var began time.Time // of the wait
-	hold, err := acquire.Lock(b, req, acquire.Options{
-		Wait: time.Duration(f.wait), Signals: signals, MaxWaiters: int(f.maxWaiters), Replace: f.replace,
-		Waiting: func(w backend.Wait) {
-			began = time.Now()
-			a.ui.progress(req.Name, "waiting: %s", status.DescribeHolders(w.Holders, w.Ahead))
-		},
-		StillWaiting: func(w backend.Wait, waited time.Duration) {
-			a.ui.progress(req.Name, "still waiting after %s: %s", text.Short(waited), status.DescribeHolders(w.Holders, w.Ahead))
-		},
-		FirstReport: a.ui.firstReport(),
-		Outage: func(last error) {
-			if last == nil {
-				a.ui.note(req.Name, "no answer from %s yet, still trying", service)
-			} else {
-				a.ui.note(req.Name, "still trying: %v", last)
-			}
-		},
-	})
-	if err == nil && !began.IsZero() {
-		a.ui.progress(req.Name, "acquired after %s", text.Short(time.Since(began)))
+// newTTL returns the TTL for Backend.Attach, which is 0 unless the user has set one.
+func newTTL(ttl duration, set bool, limits backend.Limits) (time.Duration, error) {
+	if !set {
+		return 0, nil
 	}
-	return hold, a.notAcquired(req, f, err)
+	return time.Duration(ttl), checkTTL(ttl, limits)
+}
+
+// closeLimit is how long a lock service may delay the exit.
+const closeLimit = 3 * time.Second
+
+// closeService closes the connection, which may be stuck in a request that was abandoned.
+func closeService(b backend.Backend) {
+	ctx, cancel := context.WithTimeout(context.Background(), closeLimit)
+	defer cancel()
+	_, _ = held.Await(ctx, 0, func() (struct{}, error) { return struct{}{}, b.Close() })
+}
+
+// lock acquires all locks or none. Signals cancel it.
+func (a *app) lock(b backend.Backend, reqs []backend.Request, f *lockFlags, o acquire.Options) ([]*held.Lock, error) {
+	a.ui.detail(reqs[0].Name, "lock service: %s", status.DescribeService(b.Limits()))
+	if a.path == "" {
+		a.warnUnprotected(b, reqs)
+	}
+	locks, err := acquire.Locks(b, reqs, o)
+	if failed, ok := errors.AsType[*acquire.LockError](err); ok {
+		return nil, a.named(failed.Request.Name, a.notAcquired(failed.Request, f, failed.Err))
+	}
+	return locks, err
+}
+
+// waitOptions returns how to wait for locks and report progress. keep says how to keep each after its grant.
+func (a *app) waitOptions(b backend.Backend, f *lockFlags, signals *runner.Signals, keep func(name string) held.Options) acquire.Options {
+	progress := func(name string) acquire.Progress {
+		return acquire.Progress{
+			Waiting:  func(w backend.Wait) { a.ui.progress(name, "waiting: %s", status.DescribeHolders(w.Holders, w.Ahead)) },
+			Acquired: func(waited time.Duration) { a.ui.progress(name, "acquired after %s", text.Short(waited)) },
+			StillWaiting: func(w backend.Wait, waited time.Duration) {
+				a.ui.progress(name, "still waiting after %s: %s", text.Short(waited), status.DescribeHolders(w.Holders, w.Ahead))
+			},
+			FirstReport: a.ui.firstReport(),
+			Outage: func(last error) {
+				if last == nil {
+					a.ui.progress(name, "no answer from %s yet, still trying", status.DescribeService(b.Limits()))
+				} else {
+					a.ui.progress(name, "still trying: %v", last)
+				}
+			},
+			Keep: keep(name),
+		}
+	}
+	return acquire.Options{Wait: time.Duration(f.wait), MaxWaiters: int(f.maxWaiters), Signals: signals, Progress: progress}
 }
 
 // notAcquired explains why the lock was not acquired.
@@ -84,6 +110,12 @@ func (a *app) notAcquired(req backend.Request, f *lockFlags, err error) error {
 	if full, ok := errors.AsType[*acquire.QueueFullError](err); ok {
 		return a.gaveUp(req, f, full.Busy, "enough others wait already (--max-waiters "+f.maxWaiters.String()+")")
 	}
+	if early, ok := errors.AsType[*held.EarlyLossError](err); ok && req.Detached {
+		return lostToken(early)
+	}
+	if newer, ok := errors.AsType[*acquire.ReplacedError](err); ok {
+		return &exitError{code: exitLost, msg: "replaced before the start by a newer run with --replace: " + status.DescribeOwner(newer.By)}
+	}
 	if busy, ok := errors.AsType[*backend.BusyError](err); ok {
 		return a.busy(req.Name, busy, int(f.busyCode))
 	}
@@ -94,7 +126,7 @@ func (a *app) notAcquired(req backend.Request, f *lockFlags, err error) error {
 func (a *app) gaveUp(req backend.Request, f *lockFlags, busy *backend.BusyError, reason string) error {
 	e := a.busy(req.Name, busy, int(f.busyCode))
 	e.msg = reason + ", " + e.msg
-	e.hint = "for details: " + a.settings.next("inspect", req.Name)
+	e.hint = "for details: " + a.inspectCommand(req.Name)
 	return e
 }
 
@@ -105,20 +137,13 @@ func selfDeadlock(req backend.Request, h backend.Holder) error {
 		msg:  fmt.Sprintf("you already hold this lock (%[2]v): pid %[1]d, which started this process, has it", h.Owner.PID, h.Mode),
 		hint: "to use the same lock, add --reentrant",
 	}
+	if h.Owner.Kind == backend.Detached {
+		e.msg = fmt.Sprintf("you already hold this lock (%v): a dlock run --token has started this process", h.Mode)
+	}
 	if req.Detached {
 		e.hint = "use another lock name"
 	} else if !h.Mode.Covers(req.Mode) {
 		e.hint = fmt.Sprintf("take the outer lock as %v, or use another lock name", req.Mode)
 	}
 	return e
-}
-
-// hintElsewhere warns of another user's lock with the same name, which does not exclude this one.
-func (a *app) hintElsewhere(b backend.Backend, name string) {
-	type elsewhere interface{ Elsewhere(name string) string }
-	if e, ok := b.(elsewhere); ok && a.ui.forPeople() {
-		if path := e.Elsewhere(name); path != "" {
-			a.ui.hint("root and other users have separate locks by default, and %s is another lock. To share locks, use the same --backend file:///DIR", path)
-		}
-	}
 }

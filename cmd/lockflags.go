@@ -1,17 +1,16 @@
 package cmd
 
 import (
+	"cmp"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
+	"github.com/google/uuid"
 	"github.com/spf13/pflag"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/internal/text"
 )
 
 // lockFlags are the flags that run and acquire share.
@@ -33,8 +32,8 @@ type lockFlags struct {
 func (f *lockFlags) addFlags(flags flagSet) {
 	flags.BoolVarP(&f.noWait, "no-wait", "n", false, "fail at once if the lock is busy")
 	flags.VarP(&f.wait, "wait", "w", "wait up to `D` for the lock, such as 30s or 5m (default: no limit)")
-	flags.Var(&f.maxWaiters, "max-waiters", "give up at once if `N` others already wait for the lock")
-	flags.BoolVar(&f.replace, "replace", false, "ask the holder of the lock to stop its command")
+	flags.Var(&f.maxWaiters, "max-waiters", "give up if `N` others already wait for the lock; crashed waiters do not count")
+	flags.BoolVar(&f.replace, "replace", false, "ask the holder of the lock to stop its command; of several such runs, the newest wins")
 	flags.BoolVarP(&f.shared, "shared", "s", false, "share the lock with other --shared holders")
 	flags.BoolVarP(&f.exclusive, "exclusive", "x", false, "exclude all other holders (the default)")
 	flags.Var(&f.slots, "slots", "allow `N` holders at once; all callers must use the same N")
@@ -47,7 +46,7 @@ func (f *lockFlags) addFlags(flags flagSet) {
 	flags.SetNormalizeFunc(flockSpellings)
 }
 
-// hide adds a flag that flock(1) spells differently and that help does not show.
+// hide adds a flag of flock(1) or of an earlier release, which help does not show.
 func hide(flags flagSet, name string, add func()) {
 	add()
 	_ = flags.MarkHidden(name) // fails only for a flag that was not added
@@ -82,10 +81,6 @@ func (f *lockFlags) check(flags flagSet) error {
 		return usageError("--exclusive and --slots exclude each other")
 	case f.slotsSet && f.slots < 1:
 		return usageError("--slots must be at least 1, not %d", f.slots)
-	case f.busyCode < 0 || f.busyCode > 255:
-		return usageError("--busy-exit-code must be between 0 and 255, not %d", f.busyCode)
-	case flags.Changed("busy-exit-code") && slices.Contains(reserved, int(f.busyCode)):
-		return usageError("--busy-exit-code %d has another meaning; choose a different number", f.busyCode)
 	}
 	if f.waitSet && f.wait == 0 {
 		f.noWait = true
@@ -98,7 +93,34 @@ func (f *lockFlags) check(flags flagSet) error {
 	case f.replace && (f.shared || f.slotsSet):
 		return usageError("--replace needs an exclusive lock, without --shared or --slots")
 	}
+	return checkExitCode("busy-exit-code", f.busyCode)
+}
+
+// checkExitCode refuses an exit code that a caller could not recognise.
+func checkExitCode(flag string, code count) error {
+	switch {
+	case code < 0 || code > 255:
+		return usageError("--%s must be between 0 and 255, not %d", flag, code)
+	case slices.Contains(reserved, int(code)):
+		return usageError("--%s %d has another meaning; choose a different number", flag, code)
+	}
 	return nil
+}
+
+func checkMaxRun(flags flagSet, maxRun duration) error {
+	if flags.Changed("max-run") && maxRun == 0 {
+		return usageError("--max-run must be longer than 0")
+	}
+	return nil
+}
+
+// request returns a request with a new token.
+func (f *lockFlags) request(name string, who backend.Owner, grace duration) backend.Request {
+	who.Replaces = f.replace
+	return backend.Request{
+		Name: name, Token: uuid.NewString(), Mode: f.mode(), TTL: time.Duration(f.ttl), Grace: time.Duration(grace),
+		NoWait: f.noWait, TailIsBusy: !f.waitSet, Detached: who.Kind == backend.Detached, Owner: who,
+	}
 }
 
 func (f *lockFlags) mode() backend.Mode {
@@ -109,6 +131,14 @@ func (f *lockFlags) mode() backend.Mode {
 		return backend.Mode{Kind: backend.Slots, N: int(f.slots)}
 	}
 	return backend.Mode{Kind: backend.Exclusive}
+}
+
+// graceLimit ends the help of --grace.
+const graceLimit = ". If the lock is lost, at most a third of the TTL ($DLOCK_GRACE)"
+
+// leaseFromEnv completes --ttl and --grace.
+func leaseFromEnv(flags flagSet) error {
+	return cmp.Or(durationFromEnv(flags, "ttl", "DLOCK_TTL"), durationFromEnv(flags, "grace", "DLOCK_GRACE"))
 }
 
 // durationFromEnv sets a flag that the user did not set from its variable.
@@ -129,25 +159,4 @@ func checkName(name string) error {
 		return &exitError{code: exitUsage, msg: fmt.Sprintf("%v", err)}
 	}
 	return nil
-}
-
-// checkNoPath is checkName, but also refuses a name that begins with a slash. It is almost always the lock file of a flock(1)
-// command.
-func checkNoPath(name, command string) error {
-	if !strings.HasPrefix(name, "/") {
-		return checkName(name)
-	}
-	e := &exitError{code: exitUsage, msg: fmt.Sprintf("a lock name is not a path: %q", name)}
-	dir, file := filepath.Split(filepath.Clean(name))
-	if file = strings.TrimSuffix(file, ".lock"); checkName(file) == nil {
-		e.hint = fmt.Sprintf("for the file %s: dlock %s -b file://%s %s", text.ShellQuote(dir+file+".lock"), command,
-			text.ShellQuote(filepath.Clean(dir)), text.ShellQuote(file))
-		if command == "run" {
-			e.hint += " -- COMMAND"
-		}
-		if !strings.HasSuffix(name, ".lock") {
-			e.hint = "flock and dlock share only files that end in .lock; " + e.hint
-		}
-	}
-	return e
 }

@@ -8,9 +8,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/internal/atomicfile"
 	"github.com/dlock/dlock/internal/boottime"
+	"github.com/dlock/dlock/internal/session"
 	"github.com/dlock/dlock/internal/status"
 	"github.com/dlock/dlock/runner"
 )
@@ -114,21 +114,34 @@ type runSummary struct {
 
 // lockSummary is the part of a summary that only exists if the lock was acquired.
 type lockSummary struct {
-	Held     float64 `json:"held_seconds"`
-	Fence    uint64  `json:"fence"`
-	Token    string  `json:"token"`
-	Renewals int64   `json:"renewals"`
+	Held     float64       `json:"held_seconds"`
+	Fence    uint64        `json:"fence"`
+	Token    string        `json:"token"`
+	Renewals int64         `json:"renewals"`
+	Also     []alsoSummary `json:"also,omitempty"`
 
 	taken boottime.Instant
+}
+
+// alsoSummary describes a lock of --also or --also-shared.
+type alsoSummary struct {
+	Name  string `json:"name"`
+	Mode  string `json:"mode"`
+	Fence uint64 `json:"fence"`
+	Token string `json:"token"`
 }
 
 func newRunSummary(name string) *runSummary {
 	return &runSummary{Name: name, PID: os.Getpid(), Started: time.Now().Round(time.Millisecond), begun: boottime.Now()}
 }
 
-// acquired records that the lock is held.
-func (s *runSummary) acquired(g backend.Grant) {
+// acquired records that the locks are held.
+func (s *runSummary) acquired(locks []session.Lock) {
+	g := locks[0].Grant()
 	s.lockSummary = &lockSummary{Fence: g.Fence, Token: g.Token, taken: boottime.Now()}
+	for _, l := range locks[1:] {
+		s.Also = append(s.Also, alsoSummary{l.Name, l.Mode.String(), l.Grant().Fence, l.Grant().Token})
+	}
 }
 
 // released records the release of the lock.
@@ -177,7 +190,8 @@ func (a *app) runWithReport(o *runOptions, err error) (failed error) {
 		}
 	}()
 	if err == nil {
-		err = a.named(o.name, a.run(o, summary))
+		err = a.run(o, summary)
+		err = a.named(o.name, err) // --path has its name only now
 	}
 	return err
 }

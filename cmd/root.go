@@ -3,12 +3,14 @@
 package cmd
 
 import (
+	"cmp"
 	"fmt"
 	"io"
+	"log"
 	"os"
 	"runtime"
 	"runtime/debug"
-	"strconv"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -27,10 +29,13 @@ type app struct {
 	machineFile    string                           // names the lock service of this machine
 	settings       settings
 	settingsLoaded bool
+	path           string // of dlock run --path, which takes the place of the lock service
 }
 
 // Main runs dlock with the arguments after its name and returns its exit code.
 func Main(args []string, stdin io.Reader, stdout, stderr io.Writer) (code int) {
+	// net/http logs answers without a request, which an overloaded Consul agent sends. cron would mail each line.
+	log.SetOutput(io.Discard)
 	return newApp(stdin, stdout, stderr).main(args)
 }
 
@@ -102,7 +107,7 @@ func newRootCmd(a *app, args ...string) *cobra.Command {
 	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
 		e := &exitError{code: exitUsage, msg: err.Error(), hint: "see " + c.CommandPath() + " --help"}
 		if strings.Contains(e.msg, "shorthand flag: 'c'") {
-			e.hint = "write -c after the lock name: dlock run NAME -c 'SHELL COMMAND'"
+			e.hint = shellCommandHint
 		}
 		return e
 	})
@@ -170,9 +175,15 @@ func (a *app) loadSettings(flags flagSet) error {
 	if err := a.settings.fromEnv(flags, os.LookupEnv); err != nil {
 		return err
 	}
-	a.ui.ci, _ = strconv.ParseBool(os.Getenv("CI")) // GitHub, GitLab and others set it to "true"
+	a.ui.ci = inCI()
 	a.ui.quiet, a.ui.verbose, a.ui.json = a.settings.quiet, a.settings.verbose, a.settings.logFormat == "json"
 	return nil
+}
+
+// inCI reports whether this is a CI job. Most systems set CI to "true", some to their name. Azure sets only TF_BUILD.
+func inCI() bool {
+	value := strings.ToLower(cmp.Or(os.Getenv("CI"), os.Getenv("TF_BUILD")))
+	return !slices.Contains([]string{"", "0", "f", "false", "no"}, value)
 }
 
 // release is the version, set by the linker in a release build.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/internal/boottime"
+	"github.com/dlock/dlock/internal/held"
 	"github.com/dlock/dlock/internal/proc"
 	"github.com/dlock/dlock/internal/text"
 	"github.com/dlock/dlock/runner"
@@ -18,53 +19,64 @@ import (
 
 // runEvents prints what happens during a run.
 type runEvents struct {
-	ui     *ui
-	opts   *runOptions
-	warned bool // that the command is about to be stopped
+	ui   *ui
+	opts *runOptions
 }
 
-// Renewal reports that renewals fail, or work again.
-func (r *runEvents) Renewal(err error) {
-	switch {
-	case err != nil:
-		r.ui.detail(r.opts.name, "cannot renew the lock, retrying: %v", err)
-	case r.warned:
-		r.ui.warn(r.opts.name, "the lock is renewed again")
-	default:
-		r.ui.detail(r.opts.name, "the lock is renewed again")
-	}
-	r.warned = false
-}
-
-// Risk warns that the lock will be lost soon.
-func (r *runEvents) Risk(err error, left time.Duration) {
-	r.warned = true
-	then := "stopping the command"
+// keep returns how to keep a lock: it reports that renewals fail, that the lock will be lost soon, and that they work again.
+func (r *runEvents) keep(name string) held.Options {
+	warned, then := false, "stopping the command"
 	if r.opts.onLost == "warn" {
 		then = "the lock is lost"
 	}
-	r.ui.warn(r.opts.name, "cannot renew the lock: %v; %s in %s unless a renewal succeeds", err, then, text.Short(left))
+	return held.Options{
+		Grace: time.Duration(r.opts.grace),
+		OnError: func(err error) {
+			switch {
+			case err != nil:
+				r.ui.detail(name, "cannot renew the lock, retrying: %v", err)
+			case warned:
+				r.ui.warn(name, "the lock is renewed again")
+			default:
+				r.ui.detail(name, "the lock is renewed again")
+			}
+			warned = false
+		},
+		OnRisk: func(err error, left time.Duration) {
+			warned = true
+			r.ui.warn(name, "cannot renew the lock: %v; %s in %s unless a renewal succeeds", err, then, text.Short(left))
+		},
+	}
 }
 
 // Lost reports the loss of the lock.
-func (r *runEvents) Lost(err error) {
+func (r *runEvents) Lost(name string, err error) {
 	then := "the command is being stopped"
 	if r.opts.onLost == "warn" {
 		then = "the command continues without the lock (--on-lost warn)"
 	}
-	r.ui.fail(r.opts.name, "lost: "+err.Error()+"; "+then, "")
+	r.ui.fail(name, "lost: "+err.Error()+"; "+then, "")
 }
 
 // ReleaseFailed reports a lock that was not released. A lock without a lease is free all the same.
-func (r *runEvents) ReleaseFailed(err error, lease backend.Lease) {
+func (r *runEvents) ReleaseFailed(name string, err error, lease backend.Lease) {
 	switch {
 	case errors.Is(err, backend.ErrLost):
-		r.ui.warn(r.opts.name, "the lock was lost before the command ended, so another job may have run at the same time")
+		r.ui.warn(name, "the lock was lost before the command ended, so another job may have run at the same time")
 	case lease.Ends():
 		left := lease.Sent.Add(lease.TTL + lease.Extra).Sub(boottime.Now())
-		r.ui.warn(r.opts.name, "could not be released, and expires in %s: %v", text.Short(max(0, left)), err)
+		r.ui.warn(name, "could not be released, and expires in %s: %v", text.Short(max(0, left)), err)
 	default:
-		r.ui.warn(r.opts.name, "the last run could not be recorded: %v", err)
+		r.ui.warn(name, "the last run could not be recorded: %v", err)
+	}
+}
+
+// NotRecorded reports that the lock service has a wrong picture of a run with --once-per.
+func (r *runEvents) NotRecorded(name string, err error, started bool) {
+	if started {
+		r.ui.warn(name, "the end of this run could not be recorded, so --retry-failed may repeat it: %v", err)
+	} else {
+		r.ui.warn(name, "the command did not start, but its period may count as used: %v", err)
 	}
 }
 
@@ -84,9 +96,19 @@ func (r *runEvents) Runner(e runner.Event) {
 			r.ui.detail(name, "got %s: stopping the command, SIGKILL in %s", signalName(e.Signal), text.Exact(e.Grace))
 		}
 	case runner.Killing:
-		r.ui.note(name, "got %s again: killing the command", signalName(e.Signal))
+		r.ui.warn(name, "got %s again: killing the command with SIGKILL", signalName(e.Signal))
+	case runner.Killed:
+		if e.Grace > 0 {
+			r.ui.warn(name, "the command still ran %s after SIGTERM, and got SIGKILL", text.Short(e.Grace))
+		} else {
+			r.ui.warn(name, "no time was left for SIGTERM, so the command got SIGKILL")
+		}
 	case runner.WaitingForBackground:
 		r.ui.progress(name, "the command ended, but left running: %s. Keeping the lock until they end. To stop them, press Ctrl-C, or use --background kill", list)
+		if r.opts.closes {
+			r.ui.advise(name, "unlike in flock(1), -o does not free the lock while background processes run; for that, use --background ignore")
+			r.opts.closes = false // the event is repeated
+		}
 	case runner.StoppingBackground:
 		r.ui.note(name, "the command ended, but left running: %s. Stopping them", list)
 	case runner.NotPermitted:

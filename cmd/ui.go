@@ -14,7 +14,7 @@ import (
 // followed by "dlock: hint: command to type next". Control characters are escaped.
 //
 // A successful run prints nothing without a terminal, because cron mails every byte. Progress, advice and
-// hints appear only on a terminal or with --verbose. The log of a CI job also shows waits. Failures always
+// hints appear only on a terminal or with --verbose. The log of a CI job also shows waits and skips. Failures always
 // appear, and so does a warning that the command is about to be stopped.
 type ui struct {
 	out      io.Writer
@@ -33,6 +33,11 @@ type ui struct {
 // fail prints an error, even with --quiet.
 func (u *ui) fail(lock, msg, hint string) {
 	u.print("error", lock, msg)
+	u.followUp(hint)
+}
+
+// followUp prints the hint for an error or warning, except with --quiet.
+func (u *ui) followUp(hint string) {
 	if hint != "" && !u.quiet {
 		u.print("hint", "", hint)
 	}
@@ -51,6 +56,13 @@ func (u *ui) hint(format string, args ...any) { u.tell("hint", "", format, args)
 
 // note prints what happens.
 func (u *ui) note(lock, format string, args ...any) { u.tell("", lock, format, args) }
+
+// announce is like note, but also prints without a terminal.
+func (u *ui) announce(lock, format string, args ...any) {
+	if !u.quiet {
+		u.print("", lock, fmt.Sprintf(format, args...))
+	}
+}
 
 // progress is like note, but also prints to the log of a CI job. Otherwise, a waiting job would seem to hang.
 func (u *ui) progress(lock, format string, args ...any) {

@@ -1,23 +1,23 @@
 package acquire
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"os"
 	"os/signal"
+	"sync/atomic"
 	"syscall"
 
-	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/runner"
 )
 
-// interruptible acquires a lock until a signal cancels it.
+// interruptible lets signals cancel requests to the lock service.
 type interruptible struct {
-	backend backend.Backend
 	signals <-chan os.Signal
 
 	suspend  chan os.Signal // receives SIGTSTP
-	watching bool           // watchSuspend has taken effect
+	watching atomic.Bool    // watchSuspend has taken effect
 }
 
 // errSuspended cancels the acquire because Ctrl-Z is about to suspend this process.
@@ -29,24 +29,32 @@ type SignalError struct{ Signal syscall.Signal }
 // Error returns the name of the signal.
 func (e *SignalError) Error() string { return e.Signal.String() }
 
-// acquire calls Acquire, and cancels it when a signal comes. It releases a lock that was granted at the
-// same moment. Acquire runs on the caller's goroutine, because a new one would have to grow its stack
-// first, which is measurable in a short run.
-func (i *interruptible) acquire(ctx context.Context, req backend.Request) (backend.Hold, error) {
-	ctx, cancel := context.WithCancelCause(ctx)
+// Interruptible calls f with a context that a signal cancels. After a signal, the error is a *SignalError, whatever f
+// has returned.
+func Interruptible(signals *runner.Signals, f func(context.Context) error) error {
+	return (&interruptible{signals: signals.C}).run(f)
+}
+
+// run is Interruptible, but may also return errSuspended.
+func (i *interruptible) run(f func(context.Context) error) error {
+	ctx, cancel := context.WithCancelCause(context.Background())
 	defer cancel(nil)
 	over, stopped := make(chan struct{}), make(chan error, 1)
 	go func() { stopped <- i.watch(over, cancel) }()
-	hold, err := i.backend.Acquire(ctx, req)
+	err := f(ctx)
 	close(over)
 	stop := <-stopped
-	if stop == nil {
-		return hold, err
+	return cmp.Or(i.pending(), stop, err)
+}
+
+// pending reads the signals that have arrived, and returns the first one that cancels a wait.
+func (i *interruptible) pending() error {
+	for len(i.signals) > 0 {
+		if sig := (<-i.signals).(syscall.Signal); CancelsWait(sig) {
+			return &SignalError{sig}
+		}
 	}
-	if err == nil {
-		err = Undo(hold)
-	}
-	return nil, errors.Join(stop, err)
+	return nil
 }
 
 // watch cancels the acquire when a signal comes, until over is closed. It returns the reason. A signal
@@ -76,13 +84,13 @@ func (i *interruptible) watch(over <-chan struct{}, cancel context.CancelCauseFu
 func (i *interruptible) watchSuspend() {
 	if !signal.Ignored(syscall.SIGTSTP) {
 		signal.Notify(i.suspend, syscall.SIGTSTP)
-		i.watching = true
+		i.watching.Store(true)
 	}
 }
 
 // leaveSuspend makes Ctrl-Z suspend this process, as it did before watchSuspend.
 func (i *interruptible) leaveSuspend() {
-	if i.watching {
+	if i.watching.Load() {
 		go runner.RestoreSuspend(i.suspend)
 	}
 }
@@ -90,10 +98,8 @@ func (i *interruptible) leaveSuspend() {
 // stopOurselves suspends this process, as SIGTSTP would have done. It returns when the process is
 // continued, or returns the signal that cancels the acquire.
 func (i *interruptible) stopOurselves() error {
-	for len(i.signals) > 0 { // such as an old SIGCONT
-		if sig := (<-i.signals).(syscall.Signal); CancelsWait(sig) {
-			return &SignalError{sig}
-		}
+	if err := i.pending(); err != nil { // also drops an old SIGCONT
+		return err
 	}
 	_ = syscall.Kill(os.Getpid(), syscall.SIGSTOP)
 	// SIGSTOP may take effect in another thread first, so wait for SIGCONT here.

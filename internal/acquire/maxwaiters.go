@@ -5,37 +5,77 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/contend"
+	"github.com/dlock/dlock/internal/owner"
 )
 
-// QueueFullError means that Options.MaxWaiters others already wait for the lock.
-type QueueFullError struct{ Busy *backend.BusyError }
+const (
+	// burst is the age up to which a waiter counts as having come together with this one. It was alive then.
+	burst = time.Second
+	// listedWithin is the time after which all services list the waiters that came together.
+	listedWithin = 3 * time.Second
+	// deadWaiterStays is more than any service keeps a crashed waiter with the default TTL.
+	deadWaiterStays = 65 * time.Second
+)
 
-// Error returns a short text. The caller prints the holders.
-func (*QueueFullError) Error() string { return "too many others wait already" }
-
-// full returns a *QueueFullError if maxWaiters others are ahead of this process.
-func full(w backend.Wait, maxWaiters int) error {
-	if maxWaiters == 0 || w.Ahead < maxWaiters {
-		return nil
-	}
-	return &QueueFullError{&backend.BusyError{Holders: w.Holders, Ahead: w.Ahead}}
+// queueLimit enforces Options.MaxWaiters. A crashed waiter stays in the queue until its lease ends, and must not make
+// the newest run give up. So a waiter counts only with evidence that it was alive when this run came.
+type queueLimit struct {
+	most   int // 0: no limit
+	joined time.Time
+	expiry time.Duration // a waiter that is still listed so long after joined has renewed its lease
 }
 
-// leaveFullQueue calls leave if maxWaiters others turn out to be ahead of this process. They may have joined the queue at the
-// same moment, so that none of them saw the others. The last ones then leave. Some services show a waiter a little
-// late, so leaveFullQueue looks several times.
-func leaveFullQueue(ctx context.Context, look func(context.Context) (w backend.Wait, found bool, err error), maxWaiters int, leave func(error)) {
-	const firstPause, lastPause = 50 * time.Millisecond, 3 * time.Second
-	for pause, joined := firstPause, false; pause < lastPause || !joined; pause = min(2*pause, lastPause) {
-		if contend.Sleep(ctx, pause) != nil {
+// newQueueLimit assumes that the others have the default TTL or that of req. Consul keeps a session for twice its TTL.
+func newQueueLimit(most int, req backend.Request) queueLimit {
+	return queueLimit{most, time.Now(), max(deadWaiterStays, 2*req.WaitingTTL()+listedWithin)}
+}
+
+// admit returns a *QueueFullError if this run need not begin to wait.
+func (q queueLimit) admit(ctx context.Context, look looker, wait backend.Wait) error {
+	if q.most == 0 || wait.Ahead < q.most {
+		return nil
+	}
+	v, err := look(ctx)
+	if err != nil {
+		return nil // watch decides
+	}
+	if v.self < 0 {
+		v.self = min(wait.Ahead, len(v.waiters))
+	}
+	return q.check(v)
+}
+
+// watch calls leave if enough others turn out to be ahead. Runs that join at the same moment may not have seen each
+// other. The last ones then leave.
+func (q queueLimit) watch(ctx context.Context, look looker, leave func(error)) {
+	for v := range look.repeat(ctx, 50*time.Millisecond, listedWithin) {
+		if err := q.check(v); err != nil {
+			leave(err)
 			return
 		}
-		w, found, err := look(ctx)
-		joined = joined || found
-		if err == nil && full(w, maxWaiters) != nil {
-			leave(full(w, maxWaiters))
+		if 0 <= v.self && v.self < q.most && time.Since(q.joined) >= listedWithin {
 			return
 		}
 	}
+}
+
+func (q queueLimit) check(v view) error {
+	alive := 0
+	for _, w := range v.ahead() {
+		if q.counts(w) {
+			alive++
+		}
+	}
+	if alive < q.most {
+		return nil
+	}
+	return &QueueFullError{&backend.BusyError{Holders: v.holders, Ahead: alive}}
+}
+
+func (q queueLimit) counts(w backend.Waiter) bool {
+	if state := stateOf(w); state != owner.Unknown {
+		return state == owner.Running
+	}
+	waited := time.Since(q.joined)
+	return waited >= q.expiry || waited < listedWithin && 0 <= w.Waiting && w.Waiting < waited+burst
 }

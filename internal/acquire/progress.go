@@ -2,42 +2,39 @@ package acquire
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/contend"
-	"github.com/dlock/dlock/internal/owner"
+	"github.com/dlock/dlock/internal/held"
 )
 
 // longestSilence is the longest time between two reports of a wait.
 const longestSilence = time.Minute
 
-// report calls say from time to time until ctx ends. The pauses start with first and double up to longestSilence.
-func report(ctx context.Context, first time.Duration, look func(context.Context) (w backend.Wait, found bool, err error), say func(backend.Wait, time.Duration)) {
-	began := time.Now()
-	for pause := first; pause > 0; pause = min(2*pause, longestSilence) {
-		if contend.Sleep(ctx, pause) != nil {
-			return
-		}
-		if w, _, err := look(ctx); err == nil && ctx.Err() == nil {
-			say(w, time.Since(began))
-		}
-	}
+// Progress receives what a person should know about one lock.
+type Progress struct {
+	Waiting  func(backend.Wait)         // called once, if the lock is busy
+	Acquired func(waited time.Duration) // called if the lock was busy before
+	Outage   func(last error)           // called if the service does not work; last is nil if it has not answered at all
+
+	// StillWaiting is called from time to time during the wait, for the first time after FirstReport. Each call
+	// costs a request. With 0 it is never called.
+	StillWaiting func(w backend.Wait, waited time.Duration)
+	FirstReport  time.Duration
+
+	Keep held.Options // for the time after the grant
 }
 
-// position returns the present holders and the number of waiters ahead of this process. found reports whether this
-// process is in the queue.
-func position(ctx context.Context, b backend.Backend, req backend.Request) (w backend.Wait, found bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, AnswerLimit)
-	defer cancel()
-	list, err := b.Inspect(ctx, req.Name)
-	if err != nil || len(list) != 1 {
-		return w, false, err
+// report calls say from time to time until ctx ends. The pauses start with first and double up to longestSilence.
+func report(ctx context.Context, first time.Duration, look looker, say func(backend.Wait, time.Duration)) {
+	if first == 0 {
+		return
 	}
-	i := slices.IndexFunc(list[0].Waiters, func(w backend.Waiter) bool { return owner.SameProcess(w.Owner, req.Owner) })
-	return backend.Wait{Holders: list[0].Holders, Ahead: max(0, i)}, i >= 0, nil
+	began := time.Now()
+	for v := range look.repeat(ctx, first, longestSilence) {
+		say(backend.Wait{Holders: v.holders, Ahead: len(v.ahead())}, time.Since(began))
+	}
 }
 
 // outageLimit is how long the lock service may fail before a waiting user reads why.
@@ -59,6 +56,15 @@ func (o *outage) failed(err error) {
 	o.last = err
 	if o.timer == nil {
 		o.timer = time.AfterFunc(outageLimit, o.tell)
+	}
+}
+
+// note is a backend.Request.Failed.
+func (o *outage) note(err error) {
+	if err == nil {
+		o.end()
+	} else {
+		o.failed(err)
 	}
 }
 

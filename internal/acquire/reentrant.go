@@ -2,40 +2,71 @@ package acquire
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"slices"
+	"os"
+	"strings"
+	"time"
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/internal/boottime"
 	"github.com/dlock/dlock/internal/owner"
 )
 
-// outerHold is the lock of an outer dlock run, which this run uses as well.
-type outerHold struct {
-	backend backend.Backend
-	name    string
-	grant   backend.Grant
-}
-
-// Reuse returns the lock if a dlock run that started this process holds it, and nil otherwise. The error is a
-// *ParentError if that run holds it in a mode that allows less than the request asks for.
-func Reuse(b backend.Backend, req backend.Request) (backend.Hold, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), AnswerLimit+b.Limits().Login)
-	defer cancel()
-	list, err := b.Inspect(ctx, req.Name)
-	if err != nil || len(list) != 1 {
+// Reuse returns the lock if a dlock that started this process keeps it, and nil otherwise. The error is a
+// *ParentError if it is held in a mode that allows less than the request asks for.
+func Reuse(ctx context.Context, b backend.Backend, req backend.Request) (backend.Hold, error) {
+	s, err := Inspect(ctx, b, req.Name)
+	if err != nil {
 		return nil, err
 	}
-	h, found := owner.Parent(list[0].Holders)
+	h, found := parent(s.Holders)
 	if !found {
 		return nil, nil
 	}
 	if !h.Mode.Covers(req.Mode) {
 		return nil, &ParentError{h}
 	}
-	return &outerHold{b, req.Name, backend.Grant{
-		Token: h.Token, Fence: h.Fence, Lease: backend.Lease{Sent: boottime.Now(), Every: req.TTL / 3},
-	}}, nil
+	var hold backend.Hold
+	if h.Owner.Kind == backend.Detached {
+		hold, err = attach(ctx, b, req.Name, h.Token, 0)
+	} else {
+		hold = newOuterHold(b, req.Name, h, req.TTL/3)
+	}
+	if errors.Is(err, backend.ErrLost) {
+		return nil, nil
+	}
+	return hold, err
+}
+
+// parent finds the holder for which this process would wait without end.
+func parent(holders []backend.Holder) (backend.Holder, bool) {
+	if h, found := owner.Parent(holders); found {
+		return h, true
+	}
+	return inherited(holders)
+}
+
+// inherited finds the lock of a dlock run --token that has started this process. The service does not know that run, so
+// only the token in the environment shows it.
+func inherited(holders []backend.Holder) (backend.Holder, bool) {
+	for _, h := range holders {
+		if lendable(h) && strings.Contains(os.Getenv("DLOCK_HELD"), `"token":"`+h.Token+`"`) {
+			return h, true
+		}
+	}
+	return backend.Holder{}, false
+}
+
+// outerHold is a lock that another dlock of this host keeps. That dlock also stops this process in time.
+type outerHold struct {
+	backend backend.Backend
+	name    string
+	grant   backend.Grant
+}
+
+func newOuterHold(b backend.Backend, name string, h backend.Holder, every time.Duration) *outerHold {
+	return &outerHold{b, name, backend.Grant{Token: h.Token, Fence: h.Fence, Lease: backend.Lease{Sent: boottime.Now(), Every: every}}}
 }
 
 // Grant returns the token of the outer run.
@@ -45,17 +76,11 @@ func (h *outerHold) Grant() backend.Grant { return h.grant }
 func (h *outerHold) Renew(ctx context.Context) (backend.Lease, error) {
 	lease := h.grant.Lease
 	lease.Sent = boottime.Now()
-	list, err := h.backend.Inspect(ctx, h.name)
-	if err != nil {
-		return backend.Lease{}, err
+	_, err := HolderOf(ctx, h.backend, h.name, h.grant.Token)
+	if errors.Is(err, backend.ErrLost) {
+		err = fmt.Errorf("%w by the outer dlock", err)
 	}
-	for _, s := range list {
-		i := slices.IndexFunc(s.Holders, func(o backend.Holder) bool { return o.Token == h.grant.Token })
-		if i >= 0 {
-			return lease, nil
-		}
-	}
-	return backend.Lease{}, fmt.Errorf("%w by the outer dlock run", backend.ErrLost)
+	return lease, err
 }
 
 // Release does nothing: the outer run releases the lock.

@@ -81,7 +81,7 @@ func fresh(ctx context.Context, hold backend.Hold) (backend.Lease, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, freshLimit)
 	defer cancel()
-	return hold.Renew(ctx)
+	return Await(ctx, overtime, func() (backend.Lease, error) { return hold.Renew(ctx) })
 }
 
 func (l *Lock) watch() {

@@ -3,7 +3,7 @@ package held
 import (
 	"context"
 	"errors"
-	"fmt"
+	"sync"
 	"time"
 
 	"github.com/dlock/dlock/backend"
@@ -69,17 +69,25 @@ func limited(hurry context.Context, limit time.Duration, request func(context.Co
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(hurry), max(limit, leastLimit))
 	defer cancel()
 	defer context.AfterFunc(hurry, func() { time.AfterFunc(leastLimit, cancel) })()
-	answer := make(chan error, 1)
-	go func() { answer <- request(ctx) }()
-	select {
-	case err := <-answer:
-		return err
-	case <-ctx.Done():
+	_, err := Await(ctx, overtime, func() (struct{}, error) { return struct{}{}, request(ctx) })
+	return err
+}
+
+// Undo releases a hold that was never kept, within the same time limit as Lock.Release.
+func Undo(hold backend.Hold) error {
+	return limited(context.Background(), releaseLimit, func(ctx context.Context) error { return hold.Release(ctx, nil) })
+}
+
+// UndoAll releases locks under which no work was done, all at the same time. It skips nil. A lock that cannot be
+// released ends with its lease.
+func UndoAll(locks []*Lock) {
+	ctx, cancel := context.WithTimeout(context.Background(), lostLimit)
+	defer cancel()
+	var all sync.WaitGroup
+	for _, l := range locks {
+		if l != nil {
+			all.Go(func() { _ = l.Release(ctx, nil) })
+		}
 	}
-	select {
-	case err := <-answer:
-		return err
-	case <-time.After(overtime):
-		return fmt.Errorf("%w to the release", backend.ErrNoAnswer)
-	}
+	all.Wait()
 }

@@ -14,22 +14,27 @@ type heldEntry struct {
 	Name      string `json:"name"`
 	Mode      string `json:"mode"`
 	Token     string `json:"token"`
+	Fence     uint64 `json:"fence"`
 	Run       string `json:"run"` // identifies the dlock run, so that its guard recognizes the command's processes
 }
 
-// environ returns the environment of the command: env, and variables about its lock. They replace those of an
+// environ returns the environment of the command: env, and variables about its locks. They replace those of an
 // outer dlock. run identifies this run.
-func (l Lock) environ(env []string, run string) []string {
-	grant := l.Grant()
-	held := addHeld(env, heldEntry{
-		Backend: l.Service.Address, Namespace: l.Namespace, Name: l.Name,
-		Mode: l.Mode.String(), Token: grant.Token, Run: run,
-	})
+func (l Locks) environ(env []string, run string) []string {
+	var entries []heldEntry
+	for _, lock := range slices.Backward(l.List) { // the last entry is the lock of DLOCK_NAME
+		grant := lock.Grant()
+		entries = append(entries, heldEntry{
+			Backend: l.Service.Address, Namespace: l.Namespace, Name: lock.Name,
+			Mode: lock.Mode.String(), Token: grant.Token, Fence: grant.Fence, Run: run,
+		})
+	}
+	main := entries[len(entries)-1]
 	own := []string{
-		"DLOCK_NAME=" + l.Name,
-		"DLOCK_TOKEN=" + grant.Token,
-		"DLOCK_FENCE=" + strconv.FormatUint(grant.Fence, 10),
-		"DLOCK_HELD=" + held,
+		"DLOCK_NAME=" + main.Name,
+		"DLOCK_TOKEN=" + main.Token,
+		"DLOCK_FENCE=" + strconv.FormatUint(main.Fence, 10),
+		"DLOCK_HELD=" + addHeld(env, entries...),
 		"DLOCK_BACKEND_KIND=" + l.Service.Kind,
 	}
 	env = slices.DeleteFunc(slices.Clone(env), func(v string) bool {
@@ -39,16 +44,19 @@ func (l Lock) environ(env []string, run string) []string {
 	return append(env, own...)
 }
 
-// addHeld returns the DLOCK_HELD of env with one more entry.
-func addHeld(env []string, e heldEntry) string {
+// addHeld returns the DLOCK_HELD of env with more entries.
+func addHeld(env []string, entries ...heldEntry) string {
 	var held []json.RawMessage
 	for _, v := range env {
 		if text, ok := strings.CutPrefix(v, "DLOCK_HELD="); ok && json.Unmarshal([]byte(text), &held) != nil {
 			held = nil // not written by dlock
 		}
 	}
-	entry, _ := json.Marshal(e)
-	text, _ := json.Marshal(append(held, entry))
+	for _, e := range entries {
+		entry, _ := json.Marshal(e)
+		held = append(held, entry)
+	}
+	text, _ := json.Marshal(held)
 	return string(text)
 }
 

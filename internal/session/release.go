@@ -3,73 +3,69 @@ package session
 import (
 	"context"
 	"errors"
-	"syscall"
+	"sync"
 	"time"
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/internal/acquire"
-	"github.com/dlock/dlock/internal/boottime"
 )
 
-const (
-	// releaseLimit is the longest time that a release may take. The end of the lease or a second signal can
-	// end it sooner.
-	releaseLimit = 10 * time.Second
-	// leastRelease is the minimum time for a release, even after a signal that asks dlock to hurry.
-	// timeout(1) sends two signals, one to dlock and one to its process group.
-	leastRelease = 500 * time.Millisecond
-	// lostRelease is the longest time to release a lock that was lost. The service has forgotten the lock, or does
-	// not answer, and the lease ends soon.
-	lostRelease = time.Second
-)
+// recordGrace is how long the record of a periodic job may take after a signal.
+const recordGrace = 500 * time.Millisecond
 
-// release releases the lock within limit. If a command ran, ran says how it ended. Otherwise a lost lock is not an
-// error.
-func (s *session) release(ran *backend.Result, limit time.Duration) error {
-	if lease := s.lastLease(); lease.Ends() {
-		limit = min(limit, lease.Deadline().Sub(boottime.Now()))
-	}
-	limit = max(limit, leastRelease) // some services keep a lock for longer than our lease
-	ctx, cancel := context.WithTimeout(context.Background(), limit)
-	defer cancel()
-	go s.hurry(ctx, cancel)
-	err := s.Release(ctx, ran)
-	if ran == nil && errors.Is(err, backend.ErrLost) {
+// release releases all locks at the same time, and reports failures. exitCode is nil if no command ran. A signal cancels
+// a slow release.
+func (s *session) release(exitCode *int, lost losses) error {
+	errs := make([]error, len(s.List))
+	_ = acquire.Interruptible(s.Signals, func(hurry context.Context) error {
+		var others sync.WaitGroup
+		defer others.Wait()
+		for i, l := range s.List[1:] {
+			others.Go(func() { errs[i+1] = s.releaseOne(hurry, l, exitCode, lost[l.Name]) })
+		}
+		errs[0] = s.releaseOne(hurry, s.List[0], exitCode, lost[s.List[0].Name])
 		return nil
+	})
+	return errors.Join(errs...)
+}
+
+// releaseOne releases a lock. lost is the loss that the user has been told of.
+func (s *session) releaseOne(hurry context.Context, l Lock, exitCode *int, lost error) (err error) {
+	var ran *backend.Result
+	if exitCode != nil {
+		ran = l.result(*exitCode)
+	}
+	if lost == nil || errors.Is(lost, backend.ErrRevoked) && !s.IgnoreLoss {
+		s.record(hurry, l, ran)
+	}
+	if ran != nil {
+		err = l.Detach(hurry, l.MinHold, ran)
+	} else if err = l.Release(hurry, nil); errors.Is(err, backend.ErrLost) {
+		return nil // nothing depended on the lock
+	}
+	if err != nil && lost == nil {
+		s.events.ReleaseFailed(l.Name, err, l.Lease())
 	}
 	return err
 }
 
-// report reports the error of a release.
-func (s *session) report(err error) {
+// record stores how a periodic job has ended, or gives its period back if it did not start.
+func (s *session) record(hurry context.Context, l Lock, ran *backend.Result) {
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	defer context.AfterFunc(hurry, func() { time.AfterFunc(recordGrace, cancel) })()
+	var err error
+	if ran != nil {
+		err = l.Schedule.Finish(ctx, ran)
+	} else {
+		err = l.Schedule.Undo(ctx)
+	}
 	if err != nil {
-		s.events.ReleaseFailed(err, s.lastLease())
+		s.events.NotRecorded(l.Name, err, ran != nil)
 	}
 }
 
-func (s *session) lastLease() backend.Lease {
-	if s.keeper != nil {
-		return s.keeper.Lease()
-	}
-	return s.lease
-}
-
-// hurry cancels a slow release soon after the next signal.
-func (s *session) hurry(ctx context.Context, cancel context.CancelFunc) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case got := <-s.Signals.C:
-			if !acquire.CancelsWait(got.(syscall.Signal)) {
-				continue
-			}
-			select {
-			case <-ctx.Done():
-			case <-time.After(leastRelease):
-				cancel()
-			}
-			return
-		}
-	}
+// result describes the run for the lock service.
+func (l Lock) result(exitCode int) *backend.Result {
+	return &backend.Result{Took: l.Age(), ExitCode: exitCode}
 }

@@ -3,8 +3,6 @@ package session
 import (
 	"context"
 	"encoding/json"
-	"errors"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -12,6 +10,8 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/internal/boottime"
+	"github.com/dlock/dlock/internal/held"
+	"github.com/dlock/dlock/runner"
 )
 
 // granted is a lock that only has a grant.
@@ -21,11 +21,21 @@ func (g granted) Grant() backend.Grant                         { return backend.
 func (granted) Renew(context.Context) (backend.Lease, error)   { return backend.Lease{}, nil }
 func (granted) Release(context.Context, *backend.Result) error { return nil }
 
+func kept(t *testing.T, name string, g backend.Grant) Lock {
+	t.Helper()
+	l, err := held.Keep(t.Context(), granted(g), held.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = l.Stop() })
+	return Lock{Lock: l, Name: name}
+}
+
 // commandEnv returns the environment of a command that runs under the lock name, also as a map.
 func commandEnv(t *testing.T, name string, env []string) (list []string, byName map[string]string) {
 	t.Helper()
-	l := Lock{
-		Hold: granted{Token: "token-of-" + name, Fence: 7}, Name: name,
+	l := Locks{
+		List:    []Lock{kept(t, name, backend.Grant{Token: "token-of-" + name, Fence: 7})},
 		Service: backend.Limits{Kind: "file", Address: "file:///d"},
 	}
 	list, byName = l.environ(env, "id-of-"+name), map[string]string{}
@@ -79,68 +89,40 @@ func TestForeignHeldIsDropped(t *testing.T) {
 	}
 }
 
-func TestRanAlready(t *testing.T) {
-	ended := func(ago time.Duration, code int) *backend.LastRun {
-		return &backend.LastRun{Ago: ago, Result: &backend.Result{ExitCode: code}}
-	}
-	crashed := &backend.LastRun{Ago: time.Minute}
-	for _, c := range []struct {
-		name            string
-		oncePer         time.Duration
-		last            *backend.LastRun
-		skip, skipRetry bool // without and with RetryFailed
-	}{
-		{"no run is known", time.Hour, nil, false, false},
-		{"succeeded", time.Hour, ended(time.Minute, 0), true, true},
-		{"failed", time.Hour, ended(time.Minute, 3), true, false},
-		{"crashed", time.Hour, crashed, true, false},
-		{"just before 90 % of the period", time.Hour, ended(54*time.Minute-1, 0), true, true},
-		{"after 90 % of the period", time.Hour, ended(54*time.Minute, 0), false, false},
-		{"without --once-per", 0, ended(0, 0), false, false},
-	} {
-		if got := (Job{OncePer: c.oncePer}).ranAlready(c.last); got != c.skip {
-			t.Errorf("%s: skipped %v, want %v", c.name, got, c.skip)
-		}
-		if got := (Job{OncePer: c.oncePer, RetryFailed: true}).ranAlready(c.last); got != c.skipRetry {
-			t.Errorf("%s, RetryFailed: skipped %v, want %v", c.name, got, c.skipRetry)
+func TestEachLockIsInTheEnvironment(t *testing.T) {
+	l := Locks{List: []Lock{kept(t, "deploy", backend.Grant{Fence: 3}), kept(t, "db", backend.Grant{Fence: 9})}}
+	env := strings.Join(l.environ(nil, "id"), "\n")
+	for _, want := range []string{"DLOCK_NAME=deploy\n", "DLOCK_FENCE=3\n", `"name":"db"`, `"fence":9`} {
+		if !strings.Contains(env, want) {
+			t.Errorf("%q is missing in\n%s", want, env)
 		}
 	}
 }
 
-func TestOutage(t *testing.T) {
-	o := NewOutage()
-	o.Failed(errors.New("the login takes long"))
-	if !o.end.IsZero() {
-		t.Error("a message counts as an outage")
-	}
-	o.Failed(backend.ErrUnavailable)
-	first := o
-	o.Failed(nil)
-	o.Failed(backend.ErrUnavailable)
-	if first.begin < first.asked || first.end < first.begin || o.over || o.end <= first.end {
-		t.Errorf("first %+v, then %+v", first, o)
+func TestEarliestDeadlineCounts(t *testing.T) {
+	short, long := backend.Lease{Sent: boottime.Now(), TTL: time.Hour}, backend.Lease{Sent: boottime.Now(), TTL: 2 * time.Hour}
+	for _, leases := range [][]backend.Lease{{short, long}, {long, short}, {{}, short}, {short, {}}} {
+		s := &session{}
+		for _, lease := range leases {
+			s.List = append(s.List, kept(t, "j", backend.Grant{Lease: lease}))
+		}
+		if kill, end := s.deadline(); kill != short.KillAt() || end != short.Deadline() {
+			t.Errorf("%v: deadline %v, %v; want that of %v", leases, kill, end, short)
+		}
 	}
 }
 
-// If the answer to a request for the lock is lost, and then the lock, the service remembers a run that never started.
-func TestOwnLostRequestDoesNotCount(t *testing.T) {
-	host, _ := os.Hostname()
-	now := boottime.Now()
-	job := Job{OncePer: time.Hour, Outage: Outage{begin: now.Add(-90 * time.Second), end: now.Add(-30 * time.Second)}}
-	for _, c := range []struct {
-		name string
-		last backend.LastRun
-		skip bool
-	}{
-		{"our request", backend.LastRun{Host: host, Ago: time.Minute}, false},
-		{"our request, soon after a successful run", backend.LastRun{Host: host, Ago: time.Minute, AfterSuccess: 10 * time.Minute}, true},
-		{"our request, long after a successful run", backend.LastRun{Host: host, Ago: time.Minute, AfterSuccess: time.Hour}, false},
-		{"an earlier run", backend.LastRun{Host: host, Ago: 2 * time.Minute}, true},
-		{"a later run", backend.LastRun{Host: host, Ago: 10 * time.Second}, true},
-		{"a run of another host", backend.LastRun{Host: "other", Ago: time.Minute}, true},
+func TestStoredCode(t *testing.T) {
+	for want, out := range map[int]Outcome{
+		0:                   {},
+		3:                   {Result: runner.Result{Code: 3, Terminated: true}},
+		143:                 {Result: runner.Result{Terminated: true}},
+		backend.ExitUnknown: {Result: runner.Result{CodeUnknown: true}},
+		ExitMaxRun:          {Result: runner.Result{Cause: runner.MaxRun, CodeUnknown: true}},
+		ExitLost:            {Lost: backend.ErrRevoked},
 	} {
-		if got := job.ranAlready(&c.last); got != c.skip {
-			t.Errorf("%s: skipped %v, want %v", c.name, got, c.skip)
+		if got := out.storedCode(); got != want {
+			t.Errorf("%+v is stored as %d, want %d", out, got, want)
 		}
 	}
 }

@@ -1,0 +1,130 @@
+package cmd
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/backend/file"
+	"github.com/dlock/dlock/internal/text"
+	"github.com/dlock/dlock/runner"
+)
+
+const shellCommandHint = "write -c after the lock name: dlock run NAME -c 'SHELL COMMAND'"
+
+// warnUnprotected warns of command lines that work, but probably lock something else than the user thinks.
+func (a *app) warnUnprotected(b backend.Backend, reqs []backend.Request) {
+	limits := b.Limits()
+	if place := a.disposablePlace(); place != "" && limits.Implicit {
+		a.ui.warn(reqs[0].Name, "no lock service is set, so this lock is a local file that other %s do not see. "+
+			"Set DLOCK_BACKEND to a shared service, or to %s if local files are enough", place, text.ShellQuote(limits.Address))
+	}
+	for _, req := range reqs {
+		a.hintElsewhere(b, req.Name)
+		a.hintPath(limits, req)
+	}
+}
+
+// disposablePlace returns a word for places like this one, if each of them usually has its own file system.
+func (a *app) disposablePlace() string {
+	switch {
+	case a.ui.ci:
+		return "CI runners"
+	case os.Getenv("KUBERNETES_SERVICE_HOST") != "":
+		return "pods"
+	}
+	return ""
+}
+
+// hintElsewhere warns of another user's lock with the same name, which does not exclude this one.
+func (a *app) hintElsewhere(b backend.Backend, name string) {
+	type elsewhere interface{ Elsewhere(name string) string }
+	if e, ok := b.(elsewhere); ok && a.ui.forPeople() {
+		if path := e.Elsewhere(name); path != "" {
+			a.ui.hint("root and other users have separate locks by default, and %s is another lock. To share locks, use the same --backend file:///DIR", path)
+		}
+	}
+}
+
+// hintPath explains that a name which looks like a path does not lock that file. If such a lock file exists, flock(1)
+// probably uses it, and the job may be unprotected. That warning also appears without a terminal.
+func (a *app) hintPath(limits backend.Limits, req backend.Request) {
+	path := meantPath(limits, req.Name)
+	if path == "" {
+		return
+	}
+	info, err := os.Stat(path)
+	inUse := err == nil && limits.Kind == "file" && info.Mode().IsRegular() && (info.Size() == 0 || hasLockSuffix(path))
+	if !inUse && !a.ui.forPeople() {
+		return
+	}
+	shared := ""
+	if req.Mode.Kind == backend.Shared {
+		shared = "--shared "
+	}
+	a.ui.warn(req.Name, "this is a lock name and not a file, so it does not exclude flock(1) or dlock flock")
+	a.ui.followUp(fmt.Sprintf("to lock that file of this host: dlock run %s--path %s -- COMMAND", shared, text.ShellQuote(path)))
+}
+
+// meantPath returns the file that a user of flock(1) would mean by this name, or "".
+func meantPath(limits backend.Limits, name string) string {
+	if first, _, found := strings.Cut(name, "/"); found && (first == "" || first == "." || first == "..") {
+		return name
+	}
+	if limits.Kind != "file" || !hasLockSuffix(name) {
+		return ""
+	}
+	opts, err := file.ParseURL(limits.Address)
+	if _, missing := os.Stat(name); missing == nil || limits.Implicit || err != nil {
+		return name
+	}
+	return filepath.Join(opts.Dir, name)
+}
+
+func hasLockSuffix(name string) bool {
+	return slices.Contains([]string{".lock", ".lck", ".lockfile", ".pid"}, filepath.Ext(name))
+}
+
+// warnMissingName warns of "dlock run -- nice ./job", which runs ./job under the lock "nice".
+func (a *app) warnMissingName(o *runOptions) {
+	if !o.afterDash || o.named {
+		return
+	}
+	if _, err := runner.Find(o.name); err == nil {
+		a.ui.warn(o.name, "%q is a program, but was taken as the lock name, and the command is %q", o.name, o.command[0])
+		a.ui.followUp("write the lock name before the --: dlock run NAME -- COMMAND")
+	}
+}
+
+// notFound turns "command not found" into advice for frequent mistakes: a missing lock name, flags
+// after the name, and a shell command without -c.
+func (o *runOptions) notFound(err error) error {
+	start := (*runner.StartError)(nil)
+	if !errors.As(err, &start) {
+		return err
+	}
+	const form = "usage: dlock run [flags] NAME -- COMMAND"
+	e, command := &exitError{code: start.Code, msg: err.Error()}, o.command[0]
+	switch {
+	case command == "":
+		e.msg = `"": command not found`
+	case command == "-c":
+		e.hint = "leave out the -- before -c: dlock run NAME -c 'SHELL COMMAND'"
+	case strings.HasPrefix(command, "-"):
+		e.hint = fmt.Sprintf("write the flags of dlock before the lock name %q; %s", o.name, form)
+	case strings.ContainsAny(command, " \t\n"):
+		e.msg = fmt.Sprintf("%q: command not found", strings.Fields(command + " …")[0]+" …") // the rest may hold a password
+		e.hint = "to run a shell command, use -c: dlock run NAME -c 'SHELL COMMAND'"
+	case o.named && start.Code == 127 && !strings.Contains(command, "/"):
+		e.hint = "write the full path, since no directory in PATH contains this program"
+	case !o.named:
+		if _, err := runner.Find(o.name); err == nil {
+			e.hint = fmt.Sprintf("%q was taken as the lock name; is that missing? %s", o.name, form)
+		}
+	}
+	return e
+}

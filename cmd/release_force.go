@@ -1,0 +1,139 @@
+package cmd
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/acquire"
+	"github.com/dlock/dlock/internal/owner"
+	"github.com/dlock/dlock/internal/status"
+	"github.com/dlock/dlock/internal/terminal"
+	"github.com/dlock/dlock/internal/text"
+)
+
+// revoke takes a lock away from its holder.
+func (a *app) revoke(o *releaseOptions) error {
+	if !o.yes && !terminal.IsTerminal(a.stdin) {
+		return &exitError{code: exitUsage, msg: "--force asks for confirmation, which needs a terminal", hint: "to skip the question, add --yes"}
+	}
+	b, err := a.open()
+	if err != nil {
+		return err
+	}
+	defer b.Close()
+	if !o.yes || o.token.value == "" {
+		h, err := a.choose(b, o)
+		if err != nil {
+			return err
+		}
+		if !o.yes {
+			if err := a.confirm(o.name, h); err != nil {
+				return err
+			}
+		}
+		o.token.value = h.Token // the holder may change while the user thinks
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), serviceLimit)
+	defer cancel()
+	h, err := b.Revoke(acquire.AsRevoker(ctx, owner.Self(backend.Run, nil, "")), o.name, o.token.value, o.now)
+	if err != nil {
+		return a.tokenFailed(b, o.name, o.token.value, err)
+	}
+	h.Revoked = true
+	a.reportRevoked(o, h)
+	if o.wait > 0 {
+		return a.awaitRelease(b, o, h)
+	}
+	return nil
+}
+
+// reportRevoked says what happens next. Without --wait it always does, since exit code 0 would suggest a free lock.
+func (a *app) reportRevoked(o *releaseOptions, h backend.Holder) {
+	say, who := a.ui.announce, status.DescribeOwner(h.Owner)
+	if o.wait > 0 {
+		say = a.ui.progress
+	}
+	switch {
+	case h.Owner.Kind != backend.Run || h.Owner.MinHold:
+	case o.now:
+		a.ui.advise(o.name, "free now, although the command of %s may still be running", who)
+	case owner.StateOf(h.Owner) == owner.Ended && !h.Owner.Watched: // the steps of a script may outlive it
+		say(o.name, "%s ended without releasing the lock%s", who, status.FreeIn(h))
+	case status.Stuck(h):
+		a.ui.warn(o.name, "%s is suspended and cannot stop its command. Resume it, and it will: kill -CONT %d", who, h.Owner.PID)
+	default:
+		say(o.name, "%s is stopping its command, and then releases the lock. That may take up to %s", who, longestStop(h))
+	}
+}
+
+// longestStop returns how long a revoked holder may need. It cannot renew its lease.
+func longestStop(h backend.Holder) string {
+	if h.Leased && h.Left > 0 {
+		return text.Short(h.Left)
+	}
+	return "its --grace, which is 5s by default"
+}
+
+// awaitRelease waits until h no longer holds the lock. A waiter may then have it.
+func (a *app) awaitRelease(b backend.Backend, o *releaseOptions, h backend.Holder) error {
+	const firstPause, lastPause = 20 * time.Millisecond, 500 * time.Millisecond
+	end := time.Now().Add(time.Duration(o.wait))
+	for pause := firstPause; ; pause = min(2*pause, lastPause) {
+		ctx, cancel := context.WithTimeout(context.Background(), min(acquire.AnswerLimit, max(time.Until(end), time.Second)))
+		now, err := acquire.HolderOf(ctx, b, o.name, h.Token)
+		cancel()
+		switch over := !time.Now().Before(end); {
+		case errors.Is(err, backend.ErrLost):
+			return nil
+		case err != nil && (over || !backend.Retryable(err)):
+			return err
+		case over:
+			return &exitError{
+				code: exitBusy, msg: fmt.Sprintf("not released within %v, still %s", &o.wait, status.DescribeHolder(now)),
+				hint: "for details: " + a.inspectCommand(o.name),
+			}
+		}
+		time.Sleep(min(pause, time.Until(end)))
+	}
+}
+
+// choose returns the holder whose token begins with o.token.value.
+func (a *app) choose(b backend.Backend, o *releaseOptions) (chosen backend.Holder, err error) {
+	ctx, cancel := context.WithTimeout(context.Background(), serviceLimit)
+	defer cancel()
+	s, err := acquire.Inspect(ctx, b, o.name)
+	if err != nil {
+		return chosen, err
+	}
+	fitting := slices.DeleteFunc(s.Holders, func(h backend.Holder) bool { return !strings.HasPrefix(h.Token, o.token.value) })
+	switch {
+	case len(fitting) == 0 && o.token.value == "":
+		return chosen, &exitError{code: exitLost, msg: "nobody holds this lock"}
+	case len(fitting) == 0:
+		return chosen, a.tokenFailed(b, o.name, o.token.value, backend.ErrLost)
+	case len(fitting) > 1:
+		return chosen, &exitError{
+			code: exitUsage, msg: fmt.Sprintf("%d holders fit; add the token of one, or more characters of it", len(fitting)),
+			hint: "to see the tokens: " + a.settings.next("inspect", o.name),
+		}
+	case fitting[0].Token == "":
+		return chosen, &exitError{code: exitUsage, msg: status.DescribeHolder(fitting[0]) + ", and dlock cannot take this lock away"}
+	}
+	return fitting[0], nil
+}
+
+// confirm shows the holder and asks for confirmation.
+func (a *app) confirm(name string, h backend.Holder) error {
+	a.ui.ask(fmt.Sprintf("%s: %s. Take the lock away? [y/N] ", name, status.DescribeHolder(h)))
+	answer, _ := bufio.NewReader(a.stdin).ReadString('\n')
+	if answer = strings.ToLower(strings.TrimSpace(answer)); answer != "y" && answer != "yes" {
+		return &exitError{code: exitUsage, lock: name, msg: "cancelled, nothing was changed"}
+	}
+	return nil
+}

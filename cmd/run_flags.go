@@ -1,0 +1,211 @@
+package cmd
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/text"
+	"github.com/dlock/dlock/runner"
+)
+
+// runOptions are the options of dlock run.
+type runOptions struct {
+	lockFlags
+	report  reportFlags
+	oncePer oncePerFlags
+
+	name       string
+	named      bool // "--" shows that name is not the command
+	afterDash  bool // name follows "--", where the command is expected
+	path       string
+	token      tokenSource
+	also       []string
+	alsoShared []string
+	reentrant  bool
+	ttlSet     bool // by the flag
+	minHold    duration
+
+	command     []string
+	grace       duration
+	graceSet    bool
+	maxRun      duration
+	skippedCode count
+	onLost      string
+	background  string
+	closes      bool // flock's -o
+}
+
+func (o *runOptions) addFlags(c *cobra.Command) {
+	flags := c.Flags()
+	flags.SetInterspersed(false)
+	o.lockFlags.addFlags(flags)
+	o.report.addFlags(flags)
+	o.oncePer.addFlags(c)
+	o.token.addFileFlag(flags)
+	flags.StringVar(&o.token.value, "token", "", "run under the lock that dlock acquire has taken with `TOKEN`, and leave it taken")
+	flags.StringVar(&o.path, "path", "", "lock exactly this `FILE` or directory, as flock(1) does, in place of NAME")
+	flags.StringArrayVar(&o.also, "also", nil, "take the exclusive lock `NAME` as well; may be repeated")
+	flags.StringArrayVar(&o.alsoShared, "also-shared", nil, "take the shared lock `NAME` as well; may be repeated")
+	flags.Var(&o.grace, "grace", "to stop the command, send SIGTERM, and SIGKILL after `D`"+graceLimit)
+	flags.Var(&o.skippedCode, "skipped-exit-code", "with --once-per: exit with `N` if the command is skipped (default 0)")
+	flags.Var(&o.minHold, "min-hold", "keep the lock until `D` after it was taken, also after a short or failed command")
+	flags.Var(&o.maxRun, "max-run", "stop the command after `D`")
+	flags.BoolVar(&o.reentrant, "reentrant", false, "if a parent dlock already holds this lock, reuse it")
+	flags.StringVar(&o.onLost, "on-lost", "kill", "`ACTION` if the lock is lost: kill the command, or warn and let it continue (unsafe)")
+	flags.StringVar(&o.background, "background", "wait", "`ACTION` for background processes left by the command: wait for them, kill or ignore them")
+	completeValues(c, "on-lost", "kill", "warn")
+	completeValues(c, "background", "wait", "kill", "ignore")
+	hide(flags, "survivors", func() { flags.StringVar(&o.background, "survivors", "wait", "") })
+	hide(flags, "close", func() { flags.BoolVarP(&o.closes, "close", "o", false, "") })
+	hide(flags, "command", func() { flags.StringP("command", "c", "", "") }) // with --path, no name ends the flags
+}
+
+// runConflicts lists flags of dlock run with those that they exclude.
+var runConflicts = []struct{ flag, others, why string }{
+	{"token", "token-file", "each names the token"},
+	{"token", takingFlags, "dlock acquire has already taken the lock"},
+	{"token-file", takingFlags, "dlock acquire has already taken the lock"},
+	{"path", "backend backend-file namespace also also-shared", "the file itself is the only lock"},
+	{"path", "once-per min-hold slots replace reentrant reason", "dlock stores nothing about such a lock"},
+	{"also", singleLockFlags, "that flag is for a run with one lock"},
+	{"also-shared", singleLockFlags, "that flag is for a run with one lock"},
+	{"once-per", "replace", "the stopped run would count"},
+	{"reentrant", "min-hold", "the outer run decides how long the lock is held"},
+}
+
+const (
+	takingFlags     = "no-wait wait max-waiters replace busy-exit-code shared exclusive e slots reason once-per min-hold reentrant also also-shared path"
+	singleLockFlags = "once-per replace max-waiters reentrant"
+)
+
+func checkRunConflicts(flags flagSet) error {
+	for _, c := range runConflicts {
+		for other := range strings.FieldsSeq(c.others) {
+			if isOn(flags, c.flag) && isOn(flags, other) {
+				return usageError("--%s and --%s exclude each other: %s", c.flag, other, c.why)
+			}
+		}
+	}
+	return nil
+}
+
+// isOn reports whether the user gave a flag. --replace=false and --min-hold 0 do not count.
+func isOn(flags flagSet, name string) bool {
+	f := flags.Lookup(name)
+	return f != nil && f.Changed && f.Value.String() != f.DefValue
+}
+
+// parse completes the options from the arguments and the environment, and checks them.
+func (o *runOptions) parse(flags flagSet, args []string) error {
+	if err := o.report.open(flags); err != nil {
+		return err
+	}
+	o.ttlSet = flags.Changed("ttl")
+	if err := cmp.Or(o.check(flags), o.oncePer.check(flags), leaseFromEnv(flags), checkRunConflicts(flags), o.checkValues(flags)); err != nil {
+		return err
+	}
+	o.graceSet = flags.Changed("grace")
+	if flags.Changed("token") || flags.Changed("token-file") {
+		if err := o.token.read(flags); err != nil {
+			return err
+		}
+	}
+	if flags.Changed("path") {
+		return o.parsePath(flags, args)
+	}
+	switch {
+	case flags.Changed("command"):
+		return &exitError{code: exitUsage, msg: "-c comes before the lock name", hint: shellCommandHint}
+	case len(args) == 0:
+		return &exitError{code: exitUsage, msg: "missing lock name and command", hint: "usage: dlock run NAME -- COMMAND"}
+	}
+	o.name, o.afterDash = args[0], flags.ArgsLenAtDash() == 0
+	return cmp.Or(o.checkNames(), o.parseCommand(args[1:]))
+}
+
+func (o *runOptions) checkValues(flags flagSet) error {
+	switch {
+	case o.onLost != "kill" && o.onLost != "warn":
+		return usageError("invalid --on-lost %q: use kill or warn", o.onLost)
+	case !slices.Contains([]string{"wait", "kill", "ignore"}, o.background):
+		return usageError("invalid --background %q: use wait, kill or ignore", o.background)
+	case o.oncePer.set() && (o.reentrant || o.shared || o.slotsSet):
+		return usageError("--once-per needs its own exclusive lock, without --reentrant, --shared or --slots")
+	case flags.Changed("skipped-exit-code") && !o.oncePer.set():
+		return usageError("--skipped-exit-code needs --once-per. For a busy lock or a full queue, use --busy-exit-code")
+	case time.Duration(o.minHold) > backend.MaxTTL:
+		return usageError("--min-hold must be at most %s", text.Exact(backend.MaxTTL))
+	}
+	return cmp.Or(checkMaxRun(flags, o.maxRun), checkExitCode("skipped-exit-code", o.skippedCode))
+}
+
+// checkNames refuses invalid names, and a run that would wait for itself.
+func (o *runOptions) checkNames() error {
+	names := slices.Concat([]string{o.name}, o.also, o.alsoShared)
+	for i, name := range names {
+		if err := checkName(name); err != nil {
+			return err
+		}
+		if slices.Contains(names[:i], name) {
+			return usageError("the lock %q is named twice", name)
+		}
+	}
+	return nil
+}
+
+// parsePath reads the arguments of a run with --path, which has no lock name.
+func (o *runOptions) parsePath(flags flagSet, args []string) error {
+	if o.path == "" {
+		return usageError("--path is empty")
+	}
+	o.name, o.named = o.path, true
+	if flags.Changed("command") {
+		return o.parseCommand(append([]string{"-c", flags.Lookup("command").Value.String()}, args...))
+	}
+	if flags.ArgsLenAtDash() < 0 && len(args) > 1 && args[1] == "--" {
+		return &exitError{code: exitUsage, msg: "--path takes the place of the lock name", hint: o.usage("-- COMMAND")}
+	}
+	return o.parseCommand(append([]string{"--"}, args...))
+}
+
+// usage returns a hint with the lock of this run, followed by rest.
+func (o *runOptions) usage(rest string) string {
+	lock := text.ShellQuote(o.name)
+	if o.path != "" {
+		lock = "--path " + lock
+	} else if strings.HasPrefix(o.name, "-") {
+		lock = "-- " + lock
+	}
+	return "usage: dlock run " + lock + " " + rest
+}
+
+func (o *runOptions) parseCommand(args []string) error {
+	switch {
+	case len(args) > 0 && args[0] == "--":
+		o.named, args = true, args[1:]
+	case len(args) > 0 && (args[0] == "-c" || args[0] == "--command"):
+		if len(args) != 2 {
+			return &exitError{
+				code: exitUsage, msg: fmt.Sprintf("%s needs exactly one argument, the shell command in quotes", args[0]),
+				hint: o.usage("-c 'SHELL COMMAND'"),
+			}
+		}
+		o.afterDash = false
+		args = []string{"/bin/sh", "-c", args[1]} // not $SHELL: sudo sets it to nologin for a service account
+	}
+	if len(args) == 0 {
+		hint := o.usage("-- COMMAND")
+		if _, err := runner.Find(o.name); err == nil && !o.named && strings.Contains(o.name, "/") {
+			hint = "the lock name comes first: dlock run NAME -- " + text.ShellQuote(o.name)
+		}
+		return &exitError{code: exitUsage, msg: "missing command", hint: hint}
+	}
+	o.command = args
+	return nil
+}

@@ -1,0 +1,115 @@
+package cmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/acquire"
+	"github.com/dlock/dlock/internal/limited"
+	"github.com/dlock/dlock/internal/status"
+)
+
+// longestToken is more than the length of any token, in bytes.
+const longestToken = 255
+
+// tokenSource is a token from the command line or from --token-file. It is never read from the environment, so that a
+// command cannot release its own lock by accident.
+type tokenSource struct{ value, file string }
+
+func (t *tokenSource) addFileFlag(flags flagSet) {
+	flags.StringVar(&t.file, "token-file", "", "read the token of dlock acquire from `FILE`")
+}
+
+// read completes the value. A wrong file may contain secrets, so its text reaches no message and no server.
+func (t *tokenSource) read(flags flagSet) error {
+	if flags.Changed("token-file") {
+		data, err := limited.ReadText(t.file, limited.SmallFile)
+		if err != nil {
+			return usageError("--token-file: %v", err)
+		}
+		t.value = strings.TrimSpace(string(data))
+		if len(t.value) > longestToken || strings.ContainsFunc(t.value, unicode.IsControl) {
+			return usageError("--token-file: %s must contain only the line that dlock acquire has printed", t.file)
+		}
+	}
+	if t.value == "" {
+		return usageError("the token is empty")
+	}
+	return nil
+}
+
+// tokenFlags are the arguments NAME TOKEN of renew and release.
+type tokenFlags struct {
+	name  string
+	token tokenSource
+}
+
+func (f *tokenFlags) parse(command string, flags flagSet, args []string, s *settings) error {
+	want := 2
+	if flags.Changed("token-file") {
+		want = 1
+	}
+	if len(args) != want {
+		name := "NAME"
+		if len(args) == 1 {
+			name = args[0]
+		}
+		return &exitError{
+			code: exitUsage, msg: "expected a lock name and a token: dlock " + command + " NAME TOKEN",
+			hint: "to see the token: " + s.next("inspect", name),
+		}
+	}
+	f.name = args[0]
+	if want == 2 {
+		f.token.value = args[1]
+	}
+	return cmp.Or(checkName(f.name), f.token.read(flags))
+}
+
+// attach is Backend.Attach, but refuses the token of a run that has ended and left its lock to --min-hold.
+func (f *tokenFlags) attach(ctx context.Context, b backend.Backend, ttl time.Duration) (backend.Hold, error) {
+	hold, err := b.Attach(ctx, f.name, f.token.value, ttl)
+	if err != nil {
+		return nil, err
+	}
+	s, _ := acquire.Inspect(ctx, b, f.name) // the next request reports an outage
+	if slices.ContainsFunc(s.Holders, func(h backend.Holder) bool { return h.Token == f.token.value && h.Owner.MinHold }) {
+		return nil, backend.ErrLost
+	}
+	return hold, nil
+}
+
+// tokenFailed explains why a token could not be used, and names the current holder.
+func (a *app) tokenFailed(b backend.Backend, name, token string, err error) error {
+	e := a.explain(name, err)
+	e.lock = name
+	if !errors.Is(err, backend.ErrLost) {
+		return e
+	}
+	e.msg = "the lock has expired or was released"
+	ctx, cancel := context.WithTimeout(context.Background(), acquire.AnswerLimit)
+	defer cancel()
+	s, err := acquire.Inspect(ctx, b, name)
+	if err != nil {
+		return e
+	}
+	if len(s.Holders) == 0 {
+		e.msg += ", and is free now"
+		e.hint = "if somebody should hold it, check the lock name. To see all locks: " + a.settings.next("inspect")
+		return e
+	}
+	e.msg += ", and is now " + status.DescribeHolders(s.Holders, 0)
+	for _, h := range s.Holders {
+		if strings.HasPrefix(h.Token, token) && h.Token != token {
+			e.msg = "the token is incomplete; the lock is " + status.DescribeHolder(h)
+			e.hint = "to see the whole token: " + a.settings.next("inspect", name)
+		}
+	}
+	return e
+}

@@ -1,0 +1,77 @@
+package acquire
+
+import (
+	"context"
+	"iter"
+	"slices"
+	"time"
+
+	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/backend/contend"
+	"github.com/dlock/dlock/internal/held"
+	"github.com/dlock/dlock/internal/owner"
+)
+
+// Inspect returns the state of one lock. It ends with ctx, even if the service does not.
+func Inspect(ctx context.Context, b backend.Backend, name string) (backend.Status, error) {
+	list, err := held.Await(ctx, time.Second, func() ([]backend.Status, error) { return b.Inspect(ctx, name) })
+	if err != nil || len(list) != 1 {
+		return backend.Status{}, err
+	}
+	return list[0], list[0].Err
+}
+
+// view is the state of a lock as one of its waiters sees it.
+type view struct {
+	holders []backend.Holder
+	waiters []backend.Waiter
+	self    int // index in waiters, or -1. Some services list a new waiter a little late
+}
+
+func (v view) ahead() []backend.Waiter { return v.waiters[:max(0, v.self)] }
+
+// looker asks the service for a view.
+type looker func(context.Context) (view, error)
+
+func newLooker(b backend.Backend, req backend.Request) looker {
+	return func(ctx context.Context) (view, error) {
+		ctx, cancel := context.WithTimeout(ctx, AnswerLimit)
+		defer cancel()
+		s, err := Inspect(ctx, b, req.Name)
+		self := slices.IndexFunc(s.Waiters, func(w backend.Waiter) bool { return isSame(w.Owner, req.Owner) })
+		return view{s.Holders, s.Waiters, self}, err
+	}
+}
+
+func isSame(a, b backend.Owner) bool { return a.Host == b.Host && owner.SameProcess(a, b) }
+
+// briefly returns a view for a message, also after the end of a wait.
+func (look looker) briefly() (view, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	return look(ctx)
+}
+
+// repeat yields views until ctx ends. The pause before each doubles from first up to last. It skips errors, since the
+// request for the lock reports them.
+func (look looker) repeat(ctx context.Context, first, last time.Duration) iter.Seq[view] {
+	return func(yield func(view) bool) {
+		for pause := first; contend.Sleep(ctx, pause) == nil; pause = min(2*pause, last) {
+			if v, err := look(ctx); err == nil && ctx.Err() == nil && !yield(v) {
+				return
+			}
+		}
+	}
+}
+
+// stateOf returns what this host and the service know about the process of a waiter.
+func stateOf(w backend.Waiter) owner.State {
+	if w.Owner.Kind == backend.Detached { // it has a process as long as it waits
+		w.Owner.Kind = backend.Run
+	}
+	state := owner.StateOf(w.Owner)
+	if state == owner.Unknown && w.Alive {
+		return owner.Running
+	}
+	return state
+}

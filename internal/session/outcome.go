@@ -1,0 +1,52 @@
+package session
+
+import (
+	"syscall"
+
+	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/runner"
+)
+
+// Exit codes of runs that did not end as the command wished. The lock service remembers them in place of the
+// command's own.
+const (
+	ExitInternal = 70
+	ExitLost     = 76
+	ExitMaxRun   = 124
+)
+
+// Outcome says how a run ended.
+type Outcome struct {
+	runner.Result
+	Skipped    *backend.LastRun // the earlier run because of which the command did not start, or nil
+	Lost       error            // why a lock was lost before the command ended, or nil
+	ReleaseErr error            // why a lock could not be released, or nil
+	Renewals   int64            // of the first lock
+}
+
+// ExitCode returns the exit code of the command, or one of those above.
+func (o Outcome) ExitCode() int {
+	switch {
+	case len(o.Left) > 0:
+		return ExitLost
+	case o.Cause == runner.MaxRun:
+		return ExitMaxRun
+	case o.Lost != nil, o.Cause == runner.Deadline:
+		return ExitLost
+	}
+	return o.Code
+}
+
+// storedCode returns the exit code that the lock service remembers. Many programs exit with 0 after SIGTERM, although
+// their work is not done.
+func (o Outcome) storedCode() int {
+	switch code := o.ExitCode(); {
+	case code != 0:
+		return code
+	case o.Terminated:
+		return 128 + int(syscall.SIGTERM)
+	case o.CodeUnknown:
+		return backend.ExitUnknown
+	}
+	return 0
+}
