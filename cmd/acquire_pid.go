@@ -1,14 +1,22 @@
 package cmd
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
+	"syscall"
 	"time"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/acquire"
 	"github.com/dlock/dlock/internal/background"
+	"github.com/dlock/dlock/internal/keeper"
 	"github.com/dlock/dlock/internal/owner"
 	"github.com/dlock/dlock/internal/session"
+	"github.com/dlock/dlock/internal/text"
 	"github.com/dlock/dlock/runner"
 )
 
@@ -23,11 +31,93 @@ func (a *app) acquireFor(o *acquireOptions) error {
 	if err != nil {
 		return &exitError{code: exitUsage, msg: "--pid: " + err.Error(), hint: "in a script, write: dlock acquire --pid $$ NAME"}
 	}
-	code, err := background.Start(process, signals)
-	if err != nil {
-		return a.named(o.name, err)
+	return a.named(o.name, a.startKeeper(o, background.Task{Process: process, Subshells: owner.Subshells(process)}, signals))
+}
+
+func (a *app) startKeeper(o *acquireOptions, task background.Task, signals *runner.Signals) error {
+	if err := a.settings.readInherited(); err != nil {
+		return err
 	}
-	return &exitError{code: code} // the background process has printed the reason
+	if o.reentrant {
+		if reused, err := a.reuseFor(o, task, signals); reused || err != nil {
+			return err
+		}
+	}
+	task.BackendFile = a.settings.piped
+	switch code, err := background.Start(task, signals); {
+	case err != nil:
+		return err
+	case code == 128+int(syscall.SIGTERM) && len(task.Subshells) > 0 && !task.Alive():
+		return endedEarly(o)
+	default:
+		return &exitError{code: code} // the background process has printed the reason
+	}
+}
+
+// readInherited reads a backend file such as /dev/stdin, which the background process does not inherit.
+func (s *settings) readInherited() error {
+	if !slices.ContainsFunc([]string{"/dev/stdin", "/dev/fd/", "/proc/self/"}, func(p string) bool { return strings.HasPrefix(s.backendFile, p) }) {
+		return nil
+	}
+	url, err := s.readURL(s.backendFile)
+	if isUnreadable(err) {
+		return usageError("%s: %v", s.backendSource, err)
+	}
+	if s.piped == nil {
+		s.piped = []byte(url)
+	}
+	return err
+}
+
+func endedEarly(o *acquireOptions) error {
+	return &exitError{
+		code: exitUsage, msg: fmt.Sprintf("--pid: process %d has ended before the lock was taken", int(o.pid)),
+		hint: "in a background subshell, write: dlock run " + text.ShellQuote(o.name) + " -- COMMAND",
+	}
+}
+
+// reuseFor lets the process use the lock of an outer dlock, if there is one, and prints its token.
+func (a *app) reuseFor(o *acquireOptions, task background.Task, signals *runner.Signals) (reused bool, err error) {
+	b, err := a.open()
+	if err != nil {
+		return false, err
+	}
+	defer closeService(b)
+	req := o.request(o.name, owner.Of(task.Process, o.reason), o.grace)
+	var hold backend.Hold
+	err = acquire.Interruptible(signals, func(ctx context.Context) (err error) {
+		ctx, cancel := context.WithTimeout(ctx, existingLimit+b.Limits().Login)
+		defer cancel()
+		if hold, err = acquire.Reuse(ctx, b, req); hold == nil || err != nil {
+			return err
+		}
+		return joinOuter(ctx, hold.Grant().Token, task)
+	})
+	if hold == nil || err != nil {
+		return false, a.notAcquired(req, &o.lockFlags, err)
+	}
+	if o.maxRun > 0 {
+		a.ui.warn(o.name, "--max-run has no effect, since an outer dlock keeps this lock")
+	}
+	return true, a.printGrant(o, hold.Grant())
+}
+
+// joinOuter makes sure that the dlock which keeps a lock for this process also keeps it for those of the task.
+func joinOuter(ctx context.Context, token string, task background.Task) error {
+	pid := task.Process.PID
+	err := keeper.Join(ctx, token, pid)
+	for _, p := range task.Subshells {
+		err = cmp.Or(err, keeper.Join(ctx, token, p.PID))
+	}
+	switch {
+	case err == nil:
+		return nil
+	case !errors.Is(err, keeper.ErrNotFound):
+		return &exitError{code: exitLost, msg: err.Error()}
+	case !owner.SameJob(pid): // a dlock run waits for all processes of its job, and for no others
+		return usageError("--pid: process %d does not run under the dlock that holds this lock", pid)
+	}
+	return nil
 }
 
 // keep is the work of the background process.
@@ -36,6 +126,7 @@ func (a *app) keep(o *acquireOptions, signals *runner.Signals) error {
 	if err != nil {
 		return usageError("%v", err)
 	}
+	a.settings.piped = link.BackendFile
 	code := a.exitCode(a.named(o.name, a.keepLock(o, link, signals)))
 	a.ui.flush()
 	_ = link.Detach(code)
@@ -59,15 +150,30 @@ func (a *app) keepLock(o *acquireOptions, link *background.Link, signals *runner
 	if err := guard.Await(); err != nil {
 		return err
 	}
+	requests, err := background.Listen(req.Token)
+	if err != nil {
+		a.ui.advise(o.name, "cannot listen for dlock release and --reentrant runs: %v", err)
+	}
+	var out session.Outcome
+	defer func() { requests.Close(out.ReleaseErr) }()
 	run := &runOptions{lockFlags: o.lockFlags, name: o.name, grace: o.grace, maxRun: o.maxRun, onLost: "kill"}
 	events := &runEvents{ui: a.ui, opts: run}
 	locks, err := a.takeForJob(b, []backend.Request{req}, run, signals, events)
 	if err != nil {
 		return err
 	}
-	out, err := session.Run(a.sessionLocks(b, locks), session.Job{
+	if locks[0].Grant().Lease.Ends() && owner.EndsContainer(link.Process) {
+		a.ui.warn(o.name, "this container may end with the script, and the lock then stays busy for its TTL; start the script with dlock run")
+	}
+	out, err = session.Run(a.sessionLocks(b, locks), session.Job{
 		Process: link.Process, Signals: signals, Guard: guard, Grace: time.Duration(o.grace), MaxRun: time.Duration(o.maxRun),
-		Started: func(*runner.Command) error {
+		Started: func(c *runner.Command) error {
+			for _, p := range link.Subshells {
+				if err := c.Join(p); errors.Is(err, runner.ErrEnding) {
+					return runner.ErrNoProcess
+				}
+			}
+			requests.Serve(c)
 			if err := a.printGrant(o, locks[0].Grant()); err != nil {
 				return &exitError{code: exitUnavailable, msg: fmt.Sprintf("cannot print the token, so the lock was released: %v", err)}
 			}
@@ -77,7 +183,7 @@ func (a *app) keepLock(o *acquireOptions, link *background.Link, signals *runner
 		},
 	}, events)
 	if errors.Is(err, runner.ErrNoProcess) {
-		return usageError("--pid: %v", err)
+		return endedEarly(o)
 	} else if err != nil {
 		return err
 	}

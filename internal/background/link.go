@@ -1,6 +1,7 @@
 package background
 
 import (
+	"encoding/json"
 	"fmt"
 	"io"
 	"os"
@@ -15,7 +16,7 @@ import (
 
 // Link connects the background process with the process that called Start.
 type Link struct {
-	Process  proc.Process // from Start
+	Task
 	detached atomic.Bool
 }
 
@@ -27,7 +28,7 @@ func Started() bool { return os.Args[0] == name }
 func Connect() (*Link, error) {
 	proc.SetTag(os.Getpid(), 0) // the keeper of an earlier lock of the script must not stop this one
 	l := &Link{}
-	if _, err := fmt.Fscanln(os.Stdin, &l.Process.PID, &l.Process.Start); err != nil {
+	if err := json.NewDecoder(os.Stdin).Decode(&l.Task); err != nil {
 		return nil, fmt.Errorf("started without another dlock: %w", err)
 	}
 	go func() {
@@ -41,16 +42,17 @@ func Connect() (*Link, error) {
 // watchProcess makes a waiter leave the queue when its process was killed.
 func (l *Link) watchProcess() {
 	for ; !l.detached.Load(); time.Sleep(time.Second) {
-		if !l.isAlive() {
+		if !l.Alive() {
 			l.cancel()
 			return
 		}
 	}
 }
 
-func (l *Link) isAlive() bool {
-	now, err := runner.FindProcess(l.Process.PID)
-	return err == nil && now.Start == l.Process.Start
+// Alive reports whether the process has not ended.
+func (t Task) Alive() bool {
+	now, err := runner.FindProcess(t.Process.PID)
+	return err == nil && now.Start == t.Process.Start
 }
 
 func (l *Link) cancel() {

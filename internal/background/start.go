@@ -3,6 +3,7 @@
 package background
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -22,9 +23,16 @@ const name = "dlock-keeper"
 // jobMarks are the variables by which GitHub, Azure and Jenkins find the processes that a job has left, and kill them.
 var jobMarks = []string{"RUNNER_TRACKING_ID", "VSTS_PROCESS_LOOKUP_ID", "JENKINS_NODE_COOKIE", "JENKINS_SERVER_COOKIE"}
 
+// Task is what the background process cannot find out itself.
+type Task struct {
+	Process     proc.Process   // for which it works
+	Subshells   []proc.Process // of Process, in which the first process was started
+	BackendFile []byte         // the content of a backend file that it cannot open, or nil
+}
+
 // Start starts this program again in the background, to work for a process. It returns the exit code that the
 // background process gives to Link.Detach. The error is an *acquire.SignalError after a signal.
-func Start(process proc.Process, signals *runner.Signals) (code int, err error) {
+func Start(task Task, signals *runner.Signals) (code int, err error) {
 	signals.Await()
 	for _, mark := range jobMarks {
 		_ = os.Unsetenv(mark)
@@ -33,8 +41,8 @@ func Start(process proc.Process, signals *runner.Signals) (code int, err error) 
 	if err != nil {
 		return 0, fmt.Errorf("cannot start the background process: %w", err)
 	}
-	defer conn.Close() // if this process ends early, the background process notices it
-	fmt.Fprintln(conn, process.PID, process.Start)
+	defer conn.Close()                     // if this process ends early, the background process notices it
+	_ = json.NewEncoder(conn).Encode(task) // if the process has ended, the read below fails too
 
 	ended := make(chan int, 1)
 	go func() {

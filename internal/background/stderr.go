@@ -50,7 +50,7 @@ func (s *stderr) dropShared() {
 	time.Sleep(time.Second) // the first message may be on its way
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.link.isAlive() || !s.written {
+	if s.link.Alive() || !s.written {
 		s.shared.Close()
 		s.shared = nil
 	}
@@ -61,7 +61,7 @@ func (s *stderr) Write(text []byte) (n int, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.written, err = true, os.ErrProcessDone
-	if (s.shared == nil || !s.isCurrent(s.shared)) && s.link.isAlive() {
+	if (s.shared == nil || !s.isCurrent(s.shared)) && s.link.Alive() {
 		n, err = proc.WriteStderr(s.link.Process.PID, text)
 	}
 	if err != nil && s.shared != nil {

@@ -52,3 +52,8 @@ func EndsContainer(script proc.Process) bool {
 	wrappers := []string{"tini", "tini-static", "docker-init", "podman-init", "dumb-init", "catatonit", "sh", "ash", "bash", "dash"}
 	return script.PPID == 1 && proc.Namespace() != hostNamespace && slices.Contains(wrappers, first)
 }
+
+// SameJob reports whether pid is an ancestor of this process that runs under the same dlock.
+func SameJob(pid int) bool {
+	return slices.Contains(proc.Ancestors(os.Getpid()), pid) && proc.ReadTag(pid) == proc.ReadTag(os.Getpid())
+}

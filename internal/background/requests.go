@@ -1,0 +1,68 @@
+package background
+
+import (
+	"errors"
+
+	"github.com/dlock/dlock/internal/keeper"
+	"github.com/dlock/dlock/internal/proc"
+	"github.com/dlock/dlock/runner"
+)
+
+// Requests carries out what other dlock processes ask of the background process. Serve and Close do nothing for nil.
+type Requests struct {
+	server     *keeper.Server
+	command    *runner.Command
+	released   chan struct{}
+	releaseErr error // valid once released is closed
+}
+
+// Listen accepts requests for the lock with this token.
+func Listen(token string) (*Requests, error) {
+	server, err := keeper.Listen(token)
+	if err != nil {
+		return nil, err
+	}
+	return &Requests{server: server, released: make(chan struct{})}, nil
+}
+
+// Serve begins to answer.
+func (r *Requests) Serve(c *runner.Command) {
+	if r != nil {
+		r.command = c
+		r.server.Serve(r)
+	}
+}
+
+// Close answers the last requests with the outcome of the release.
+func (r *Requests) Close(releaseErr error) {
+	if r != nil {
+		r.releaseErr = releaseErr
+		close(r.released)
+		r.server.Close()
+	}
+}
+
+// Join implements keeper.Handler.
+func (r *Requests) Join(pid int) error {
+	p, err := proc.Get(pid)
+	if err != nil { // /proc hides it
+		return keeper.ErrNotFound
+	}
+	return forClient(r.command.Join(p))
+}
+
+// Release implements keeper.Handler.
+func (r *Requests) Release() error {
+	if err := r.command.TryLeave(); err != nil {
+		return forClient(err)
+	}
+	<-r.released
+	return r.releaseErr
+}
+
+func forClient(err error) error {
+	if errors.Is(err, runner.ErrEnding) {
+		return keeper.ErrEnding
+	}
+	return err
+}
