@@ -1,13 +1,15 @@
 package postgres
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/renew"
+	"github.com/dlock/dlock/internal/held"
 )
 
 // With ?advisory=hashtext, a holder also has the advisory lock hashtext(name), which many SQL and
@@ -15,14 +17,18 @@ import (
 // and the queue works as usual.
 
 const (
-	tryAdvisory  = "SELECT pg_try_advisory_lock%s(hashtext($1))"
-	waitAdvisory = "SELECT pg_advisory_lock%s(hashtext($1))"
+	tryAdvisory  = "SELECT pg_try_advisory_lock%s(hashtext($1)), hashtext($1)"
 	freeAdvisory = "SELECT pg_advisory_unlock_all()"
 
-	// advisorySettings keep the server from ending the session or the wait. With the last one, the server
-	// notices that a waiter has gone. PostgreSQL 13 does not know all of them.
+	// waitAdvisory waits for a moment only. CREATE INDEX CONCURRENTLY in the holder's session waits for the end of this
+	// statement, and the server would abort one of them as a deadlock. The handler keeps errors out of the server's log.
+	waitAdvisory = "DO $$ BEGIN PERFORM pg_advisory_lock%s(%d::bigint); EXCEPTION WHEN lock_not_available THEN NULL; END $$"
+
+	// advisorySettings keep the server from ending the session, and end each wait before the search for deadlocks.
+	// PostgreSQL 13 does not know the first one.
 	advisorySettings = `SELECT set_config(name, value, false) FROM (VALUES ('idle_session_timeout', '0'), ('statement_timeout', '0'),
-		('lock_timeout', '0'), ('client_connection_check_interval', '1s')) AS setting (name, value) WHERE current_setting(name, true) IS NOT NULL`
+		('lock_timeout', least(250, ceil(extract(epoch FROM current_setting('deadlock_timeout')::interval) * 250))::int::text))
+		AS setting (name, value) WHERE current_setting(name, true) IS NOT NULL`
 
 	// advisoryHolders finds the sessions that have the advisory lock.
 	advisoryHolders = `SELECT coalesce(usename::text, ''), coalesce(host(client_addr), ''), coalesce(application_name, '')
@@ -49,11 +55,18 @@ func (b *Backend) Acquire(ctx context.Context, req backend.Request) (backend.Hol
 	if err != nil {
 		return nil, err
 	}
-	both, err := b.addAdvisory(ctx, req, h)
+	lock, err := held.Keep(ctx, h, held.Options{})
 	if err != nil {
-		_ = h.Release(context.WithoutCancel(ctx), nil) // otherwise it ends with its lease
 		return nil, err
 	}
+	s, err := b.addAdvisory(ctx, req, lock)
+	if err != nil {
+		_ = lock.Release(ctx, nil) // otherwise it ends with its lease
+		return nil, err
+	}
+	watch, stop := context.WithCancel(context.Background())
+	both := &advisoryHold{Hold: h, grant: lock.Grant(), session: s, lost: make(chan error, 1), stop: stop, released: make(chan struct{})}
+	go both.watch(watch)
 	return both, nil
 }
 
@@ -71,33 +84,27 @@ func (s *session) refusePooler(ctx context.Context) error {
 	return nil
 }
 
-// addAdvisory takes the advisory lock for the holder h, whose lease it renews meanwhile.
-func (b *Backend) addAdvisory(ctx context.Context, req backend.Request, h backend.Hold) (backend.Hold, error) {
+// addAdvisory returns a session with the advisory lock. Until then, lock renews its lease.
+func (b *Backend) addAdvisory(ctx context.Context, req backend.Request, lock *held.Lock) (*session, error) {
+	ctx, done := backend.AtLeast(ctx, time.Second) // even a very short wait asks once
+	defer done()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	keeper := renew.Keep(h, h.Grant().Lease, renew.Config{})
-	defer keeper.Stop()
-	go func() {
-		select {
-		case loss := <-keeper.Lost():
-			cancel(loss.Err)
-		case <-ctx.Done():
-		}
-	}()
+	defer context.AfterFunc(lock.Context(), func() { cancel(context.Cause(lock.Context())) })()
 	s, err := b.connect(ctx)
 	if err != nil {
-		return nil, err
+		return nil, cmp.Or(context.Cause(ctx), err)
 	}
-	if err := s.lockAdvisory(ctx, req); err != nil {
+	if err = s.lockAdvisory(ctx, req); err != nil {
+		err = cmp.Or(context.Cause(ctx), err)
+	} else {
+		err = lock.Stop()
+	}
+	if err != nil {
 		s.end()
 		return nil, err
 	}
-	both := &advisoryHold{Hold: h, grant: h.Grant(), session: s, lost: make(chan error, 1), released: make(chan struct{})}
-	both.grant.Lease = keeper.Stop()
-	watch, stop := context.WithCancel(context.Background())
-	both.stop = stop
-	go both.watch(watch)
-	return both, nil
+	return s, nil
 }
 
 // lockAdvisory takes the advisory lock, or waits for it.
@@ -113,7 +120,7 @@ func (s *session) lockAdvisory(ctx context.Context, req backend.Request) error {
 		return err
 	}
 	row, err := s.one(ctx, fmt.Sprintf(tryAdvisory, shared), req.Name)
-	if err != nil || row[0] == true {
+	if err != nil || row.is(0) {
 		return err
 	}
 	busy := &backend.BusyError{Holders: s.advisoryHolders(ctx, req.Name)}
@@ -125,9 +132,11 @@ func (s *session) lockAdvisory(ctx context.Context, req backend.Request) error {
 			return err
 		}
 	}
-	_, err = s.one(ctx, fmt.Sprintf(waitAdvisory, shared), req.Name)
-	if cause := context.Cause(ctx); err != nil && cause != nil {
-		return cause
+	for err == nil && !row.is(0) {
+		err = s.exec(ctx, fmt.Sprintf(waitAdvisory, shared, row.number(1)))
+		if err == nil || slices.Contains([]string{lockNotAvailable, cancelled, deadlock}, code(err)) {
+			row, err = s.one(ctx, fmt.Sprintf(tryAdvisory, shared), req.Name)
+		}
 	}
 	return err
 }
@@ -136,11 +145,8 @@ func (s *session) lockAdvisory(ctx context.Context, req backend.Request) error {
 func (s *session) advisoryHolders(ctx context.Context, name string) (list []backend.Holder) {
 	rows, err := s.query(ctx, advisoryHolders, name)
 	for _, row := range rows {
-		user, _ := row[0].(string)
-		host, _ := row[1].(string)
-		program, _ := row[2].(string)
 		list = append(list, backend.Holder{
-			Owner: backend.Owner{Kind: backend.Foreign, User: user, Host: host, Command: program},
+			Owner: backend.Owner{Kind: backend.Foreign, User: row.text(0), Host: row.text(1), Command: row.text(2)},
 			Mode:  backend.Mode{Kind: backend.Exclusive}, Held: -1,
 		})
 	}
@@ -166,31 +172,35 @@ func (h *advisoryHold) Grant() backend.Grant { return h.grant }
 // Lost reports that the session has ended, and the advisory lock with it.
 func (h *advisoryHold) Lost() <-chan error { return h.lost }
 
-// watch waits until the session breaks. The server sends nothing else unless it must tell something,
-// for example that it shuts down.
+// watch waits until the session breaks.
 func (h *advisoryHold) watch(ctx context.Context) {
 	defer close(h.released)
 	for ctx.Err() == nil {
-		_, err := h.session.wire.await(ctx, time.Hour)
-		if err == nil && ctx.Err() == nil {
-			answer, cancel := context.WithTimeout(context.Background(), 3*time.Second)
-			_, err = h.session.one(answer, "SELECT 1")
-			cancel()
-		}
-		if err != nil && ctx.Err() == nil {
+		if err := h.session.conn.WaitForNotification(ctx); err != nil && ctx.Err() == nil {
 			h.lost <- fmt.Errorf("%w: the connection with the advisory lock has ended", backend.ErrLost)
 			return
 		}
 	}
 }
 
-// Release releases the advisory lock first: the next dlock must find both locks free.
+// unlockLimit leaves time to release the row if the connection with the advisory lock hangs.
+const unlockLimit = 3 * time.Second
+
+// Release releases both locks.
 func (h *advisoryHold) Release(ctx context.Context, ran *backend.Result) error {
+	return h.Detach(ctx, 0, ran)
+}
+
+// Detach implements backend.Detacher, but the advisory lock cannot outlast its session. It is released first, since the
+// next dlock must find both locks free.
+func (h *advisoryHold) Detach(ctx context.Context, left time.Duration, ran *backend.Result) error {
 	h.stop()
 	<-h.released
-	_, err := h.session.one(ctx, freeAdvisory)
+	unlock, cancel := context.WithTimeout(ctx, unlockLimit)
+	defer cancel()
+	_, err := h.session.one(unlock, freeAdvisory)
 	h.session.end() // releases it too
-	if released := h.Hold.Release(ctx, ran); released != nil || err == nil {
+	if released := h.Hold.(backend.Detacher).Detach(ctx, left, ran); released != nil || err == nil {
 		return released
 	}
 	return errors.Join(backend.ErrLost, err)

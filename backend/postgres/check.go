@@ -2,8 +2,6 @@ package postgres
 
 import (
 	"context"
-	"database/sql/driver"
-	"strconv"
 	"strings"
 	"time"
 
@@ -12,12 +10,16 @@ import (
 
 var _ backend.Checker = (*Backend)(nil)
 
-// inspectServer reads what Check needs. A setting that the server does not know is empty.
-const inspectServer = `SELECT ` + server + `, pg_is_in_recovery()::text, current_setting('transaction_read_only'),
+// inspectServer reads what Check needs. A setting that the server does not know is empty. The name of the table
+// is split where addSchema must not change it.
+const inspectServer = `SELECT ` + server + `, pg_is_in_recovery(), current_setting('transaction_read_only'),
 	coalesce(current_setting('idle_session_timeout', true), ''), coalesce(current_setting('idle_in_transaction_session_timeout', true), ''),
 	current_setting('synchronous_commit'), current_setting('fsync'), current_setting('max_connections'),
-	coalesce(to_regclass('dlock_lock')::text, ''), coalesce(has_schema_privilege(to_regnamespace(quote_ident($1))::oid, 'CREATE'), false)::text,
-	coalesce((SELECT bool_and(has_table_privilege(to_regclass('dlock_lock'), p)) FROM unnest('{SELECT,INSERT,UPDATE,DELETE}'::text[]) AS p), false)::text`
+	coalesce(to_regclass('dlock_lock')::text, ''), coalesce(has_schema_privilege(to_regnamespace(quote_ident($1))::oid, 'CREATE'), false),
+	coalesce((SELECT bool_and(has_table_privilege(to_regclass('dlock_lock'), p)) FROM unnest('{SELECT,INSERT,UPDATE,DELETE}'::text[]) AS p), false),
+	EXISTS (SELECT FROM pg_tables WHERE schemaname !~ '^(pg_|information_schema$)' AND tablename <> 'dlock' || '_lock'),
+	(SELECT string_agg(rolname, ', ') FROM pg_roles, pg_class WHERE ` + webRoles + ` AND pg_class.oid = to_regclass('dlock_lock')
+		AND NOT relrowsecurity AND has_table_privilege(pg_roles.oid, pg_class.oid, 'INSERT, UPDATE, DELETE'))`
 
 // serverState is a row of inspectServer.
 type serverState struct {
@@ -27,7 +29,8 @@ type serverState struct {
 	syncCommit, fsync         string
 	maxConnections            int
 	hasTable, mayCreate       bool
-	mayUse                    bool
+	webRoles                  string // those that may change the table
+	mayUse, otherTables       bool
 }
 
 // Check looks at the settings of the server and at the rights of the user.
@@ -45,20 +48,18 @@ func (b *Backend) Check(ctx context.Context, _ time.Duration) (checks []backend.
 	return checks
 }
 
-func newServerState(row []driver.Value, pid int64) serverState {
-	text := func(i int) string { s, _ := row[i].(string); return s }
-	micro, _ := row[0].(int64)
-	connections, _ := strconv.Atoi(text(8))
+func newServerState(row values, pid int64) serverState {
 	return serverState{
-		now: time.UnixMicro(micro), pooled: row[1] != any(pid), standby: text(2) == "true", readOnly: text(3) == "on",
-		idleSession: text(4), idleInTx: text(5), syncCommit: text(6), fsync: text(7), maxConnections: connections,
-		hasTable: text(9) != "", mayCreate: text(10) == "true", mayUse: text(11) == "true",
+		now: time.UnixMicro(row.number(0)), pooled: row.number(1) != pid, standby: row.is(2), readOnly: row.text(3) == "on",
+		idleSession: row.text(4), idleInTx: row.text(5), syncCommit: row.text(6), fsync: row.text(7), maxConnections: int(row.number(8)),
+		hasTable: row.text(9) != "", mayCreate: row.is(10), mayUse: row.is(11), otherTables: row.is(12), webRoles: row.text(13),
 	}
 }
 
 func (b *Backend) checks(s serverState) []backend.Check {
 	return []backend.Check{
 		b.checkPooler(s), checkWritable(s), checkDurability(s), b.checkRights(s), checkIdleSession(s), checkConnections(s),
+		checkDatabase(s), b.checkWebRoles(s),
 		backend.Good("idle_in_transaction_session_timeout", "%s, which does no harm: dlock keeps no transaction open", orOff(s.idleInTx)),
 		backend.ClockCheck(s.now, time.Now()),
 	}
@@ -115,6 +116,24 @@ func (b *Backend) checkRights(s serverState) backend.Check {
 		return backend.Problem(check, backend.Fail, "let an administrator run: "+b.opts.setup(), "the table dlock_lock is missing, and this user may not create it")
 	}
 	return backend.Good(check, "this user may create the table dlock_lock")
+}
+
+func checkDatabase(s serverState) backend.Check {
+	const check = "database"
+	if s.otherTables {
+		return backend.Problem(check, backend.Warn, "keep the locks in a separate database: CREATE DATABASE locks",
+			"it has other tables: a restore or a reset of them also removes held locks")
+	}
+	return backend.Good(check, "it has no other tables")
+}
+
+func (b *Backend) checkWebRoles(s serverState) backend.Check {
+	const check = "web API"
+	if s.webRoles != "" {
+		return backend.Problem(check, backend.Warn, b.opts.addSchema("REVOKE ALL ON dlock_lock FROM PUBLIC, "+s.webRoles),
+			"these roles of a web API may change the locks: %s", s.webRoles)
+	}
+	return backend.Good(check, "no role of Supabase or PostgREST may change the locks")
 }
 
 func checkIdleSession(s serverState) backend.Check {

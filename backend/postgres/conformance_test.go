@@ -34,6 +34,14 @@ func use(t testing.TB, address string) *Backend {
 	return b
 }
 
+// do runs statements in the database of a URL.
+func do(t testing.TB, address, statements string) {
+	t.Helper()
+	if err := use(t, address).with(t.Context(), func(s *session) error { return s.exec(t.Context(), statements) }); err != nil {
+		t.Errorf("%s: %v", statements, err)
+	}
+}
+
 func TestConformance(t *testing.T) {
 	server := postgrestest.Start(t)
 	conformance(t, server, server.URL)
@@ -46,11 +54,17 @@ func TestConformancePgBouncer(t *testing.T) {
 
 func conformance(t *testing.T, server *postgrestest.Server, url func(database string) string) {
 	databases := 0
-	backendtest.Run(t, "dlock", func(*testing.T) backendtest.Service {
+	backendtest.Run(t, "dlock", func(t *testing.T) backendtest.Service {
 		databases++
 		name := fmt.Sprint("db", databases)
 		server.Database(name)
-		return backendtest.Service{Dial: func(namespace string) backend.Backend { return open(t, url(name), namespace) }}
+		return backendtest.Service{
+			Dial: func(namespace string) backend.Backend { return open(t, url(name), namespace) },
+			Wipe: func() { do(t, server.URL(name), "DROP TABLE dlock_lock") },
+			Newer: func(lock string) {
+				do(t, server.URL(name), `UPDATE dlock_lock SET record = record::jsonb || '{"version": 99}', version = 'later' WHERE name = '`+lock+"'")
+			},
+		}
 	})
 }
 

@@ -1,14 +1,15 @@
 package postgres
 
 import (
-	"database/sql/driver"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"strings"
+	"syscall"
 
-	"github.com/lib/pq"
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgproto3"
 
 	"github.com/dlock/dlock/backend"
 )
@@ -23,8 +24,14 @@ const (
 	serializationFailure  = "40001"
 	deadlock              = "40P01"
 	wrongPassword         = "28P01"
+	lockNotAvailable      = "55P03"
+	cancelled             = "57014"
+	terminated            = "57P01"
+	noPrimaryKey          = "42P10"
 	wrongUser             = "28000"
 )
+
+const readOnly = "%s is read-only, such as a standby. Name the primary, or all servers: postgres://HOST1,HOST2/DATABASE"
 
 // serverError is one kind of error that a server sends.
 type serverError struct {
@@ -39,9 +46,9 @@ type serverError struct {
 var serverErrors = []serverError{
 	{wrongPassword, backend.ErrDenied, true, "%s refuses this user name or password. Put both into ~/.pgpass, or into the URL and the URL into a file (--backend-file)"},
 	{insufficientPrivilege, backend.ErrDenied, true, "%s: this user lacks a right that dlock needs"},
-	{"25006", backend.ErrUnavailable, false, "%s is read-only, such as a standby. Name the primary, or all servers: postgres://HOST1,HOST2/DATABASE"},
+	{"25006", backend.ErrUnavailable, false, readOnly},
 	{"53300", backend.ErrUnavailable, false, "%s has too many connections (max_connections). Each waiter needs one, but not behind PgBouncer"},
-	{"55P03", backend.ErrUnavailable, false, "%s: another transaction has locked the row of this lock in the table dlock_lock"},
+	{lockNotAvailable, backend.ErrUnavailable, false, "%s: another transaction has locked the row of this lock in the table dlock_lock"},
 	{"3F000", backend.ErrInvalid, true, "%s: this schema does not exist (?schema)"},
 	{"53100", backend.ErrUnavailable, false, "%s: its disk is full"},
 	{"22P05 22021", backend.ErrInvalid, true, "%s: the encoding of the database cannot represent this lock name. Use a database with the encoding UTF8"},
@@ -49,42 +56,50 @@ var serverErrors = []serverError{
 		"%s: the table dlock_lock is not as dlock creates it, and dlock does not touch it. Use another database or schema (?schema), or rename that table"},
 }
 
-// translate turns an error of lib/pq into one of package backend.
+// translate turns an error of pgconn into one of package backend.
 func (b *Backend) translate(err error) error {
 	address := b.opts.address()
-	if answer, ok := errors.AsType[*pq.Error](err); ok {
+	if answer, ok := errors.AsType[*pgconn.PgError](err); ok {
 		return b.fromServer(answer)
 	}
-	if _, translated := errors.AsType[*backend.ServiceError](err); translated || err == nil {
-		return err
-	}
-	if strings.HasSuffix(err.Error(), os.ErrDeadlineExceeded.Error()) { // lib/pq hides some errors in its own
-		err = os.ErrDeadlineExceeded
+	if _, tooLong := errors.AsType[*pgproto3.ExceededMaxBodyLenErr](err); tooLong {
+		err = errNotPostgreSQL
 	}
 	e := backend.NetworkError(address, err)
-	e.Msg = strings.Replace(e.Msg, ": pq: ", ": ", 1)
-	if e.Kind != backend.ErrNoAnswer && (errors.Is(err, driver.ErrBadConn) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)) {
+	switch _, connecting := errors.AsType[*pgconn.ConnectError](err); {
+	case e.Kind == backend.ErrNoAnswer:
+	case errors.Is(err, pgconn.ErrConnClosed), errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, syscall.ECONNRESET):
 		e.Msg, e.Kind = address+" has closed the connection", backend.ErrNoAnswer
+	case errors.Is(err, pgconn.ErrReadOnlyConnection):
+		e.Msg = fmt.Sprintf(readOnly, address)
+	case connecting: // its text starts with the host of neutralSettings
+		_, cause, _ := strings.Cut(err.Error(), "(/): ")
+		e.Msg = address + ": " + cmp.Or(cause, err.Error())
 	}
 	return e
 }
 
 // fromServer finds the meaning of an error that the server sent. Each statement is a transaction, so an
-// error proves that nothing was changed. A pooler that lost the server does not know.
-func (b *Backend) fromServer(err *pq.Error) error {
+// error proves that nothing was changed. A pooler that lost the server does not know, and a session may be
+// terminated just after its commit.
+func (b *Backend) fromServer(err *pgconn.PgError) error {
 	address := b.opts.address()
 	e := &backend.ServiceError{
 		Msg: fmt.Sprintf("%s: %s", address, err.Message), Kind: backend.ErrUnavailable, Err: err,
-		Unchanged: !strings.HasPrefix(string(err.Code), "08"),
+		Unchanged: !strings.HasPrefix(err.Code, "08") && err.Code != terminated,
 	}
 	for _, s := range serverErrors {
-		if strings.Contains(s.codes, string(err.Code)) {
+		if strings.Contains(s.codes, err.Code) {
 			e.Msg, e.Kind, e.Final = fmt.Sprintf(s.advice, address), s.kind, s.final
 		}
 	}
-	switch string(err.Code) {
+	switch err.Code {
 	case insufficientPrivilege: // maybe on a schema or a function
 		e.Msg += " (" + err.Message + "). Let an administrator run: " + b.opts.setup()
+	case noPrimaryKey:
+		if b.wrote.Load() {
+			e.Msg, e.Final = address+": the table dlock_lock has lost its primary key, as during a restore. Keep the locks in a separate database", false
+		}
 	case wrongUser:
 		e.Kind, e.Final = backend.ErrDenied, true
 	case "3D000": // no such database
@@ -99,8 +114,8 @@ func (b *Backend) fromServer(err *pq.Error) error {
 
 // code returns the SQLSTATE of an error, or "".
 func code(err error) string {
-	if answer, ok := errors.AsType[*pq.Error](err); ok {
-		return string(answer.Code)
+	if answer, ok := errors.AsType[*pgconn.PgError](err); ok {
+		return answer.Code
 	}
 	return ""
 }

@@ -2,13 +2,12 @@ package postgres
 
 import (
 	"cmp"
+	"fmt"
 	"net"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/lib/pq"
 
@@ -22,32 +21,31 @@ type Options struct {
 	Reload func() (Options, error)
 
 	Namespace string
-	Server    pq.Config
-	Schema    string // of the table dlock_lock
-	Advisory  bool   // also take the advisory lock hashtext(name)
+	Server    pq.Config // only describes the server; package pgconn connects to it
+	Schema    string    // of the table dlock_lock
+	Advisory  bool      // also take the advisory lock hashtext(name)
 
 	Warn func(msg string) // prints a warning about a risk for locks; may be nil
-}
 
-// libraryOptions are the options of lib/pq that a URL may have. They have the names and the meaning
-// that they have for psql.
-var libraryOptions = []string{
-	"host", "passfile", "service", "sslmode", "sslrootcert", "sslcert", "sslkey", "sslsni", "sslnegotiation",
-	"ssl_min_protocol_version", "connect_timeout", "target_session_attrs", "application_name", "options",
+	settings settings // with those that Server has no field for
+	doubts   []string // warnings about the settings
 }
-
-// hostLimit is how long to wait for one of several servers. A request may take three times as long, so that a server that
-// does not answer does not keep dlock from the next one.
-const hostLimit = time.Second
 
 // schemes lists the URLs of this service.
-var schemes = []backend.Scheme{scheme("postgres"), scheme("postgresql")}
+var schemes = schemesWithPort(defaultPort)
 
-func scheme(name string) backend.Scheme {
-	return backend.Scheme{
-		Name: name, Form: name + "://USER@HOST:5432/DATABASE", Port: cmp.Or(os.Getenv("PGPORT"), "5432"), MaxHosts: backend.AnyHosts,
-		Options: append([]string{"advisory", "schema"}, libraryOptions...), OwnTLS: true,
+func schemesWithPort(port string) (list []backend.Scheme) {
+	options := []string{"advisory", "schema", "ssl", "sslaccept"}
+	for _, p := range parameters {
+		options = append(options, p.name)
 	}
+	for _, name := range []string{"postgres", "postgresql"} {
+		list = append(list, backend.Scheme{
+			Name: name, Form: name + "://USER@HOST:5432/DATABASE", Port: port, MaxHosts: backend.AnyHosts,
+			Options: options, Ignored: ignoredParameters, OwnTLS: true,
+		})
+	}
+	return list
 }
 
 // Open opens the locks that a URL names.
@@ -57,7 +55,14 @@ func Open(raw string, s backend.Settings) (backend.Backend, error) {
 		return nil, err
 	}
 	opts.Namespace, opts.Warn, opts.Reload = s.NamespaceOr("dlock"), s.Warn, backend.Reload(s, ParseURL)
-	return New(opts), nil
+	b := New(opts)
+	if s.Alert == nil {
+		s.Alert = b.opts.Warn
+	}
+	for _, doubt := range opts.doubts {
+		s.Alert(doubt)
+	}
+	return b, nil
 }
 
 // ParseURL parses a backend URL. docs/backends/postgres.md describes them. What the URL does not
@@ -77,48 +82,74 @@ func ParseURL(raw string) (Options, error) {
 	if strings.Contains(strings.TrimPrefix(a.Path, "/"), "/") {
 		return o, backend.InvalidURL("it must name one database, as in %s. Write a / in a password as %%2F", schemes[0].Form)
 	}
-	if len(a.Hosts) > 0 && a.Options["host"] != "" {
-		return o, backend.InvalidURL("a host and ?host exclude each other")
+	if o.settings, err = urlSettings(raw, a); err != nil {
+		return o, err
 	}
-	if o.Server, err = pq.NewConfig(settings(a)); err != nil {
-		return o, backend.InvalidURL("%s", strings.TrimPrefix(err.Error(), "pq: "))
+	if o.doubts, err = o.settings.complete(); err != nil {
+		return o, err
 	}
-	if o.Server.SSLMode == "" {
-		o.Server.SSLMode = pq.SSLModePrefer // as psql
-	}
-	if len(o.Server.Multi) > 0 {
-		if o.Server.TargetSessionAttrs == "" {
-			o.Server.TargetSessionAttrs = pq.TargetSessionAttrsReadWrite // a standby has no locks to give
-		}
-		o.Server.ConnectTimeout = cmp.Or(o.Server.ConnectTimeout, hostLimit)
-	}
-	o.Server.ApplicationName = cmp.Or(o.Server.ApplicationName, "dlock")
-	o.Server.BinaryParameters = true // one round trip for a statement with values
-	return o, nil
+	o.Server, err = o.settings.config()
+	return o, err
 }
 
-// settings returns the URL in the form that lib/pq reads.
-func settings(a backend.Address) string {
+// urlSettings returns the settings that the URL itself has.
+func urlSettings(raw string, a backend.Address) (settings, error) {
+	s := settings{}
+	for name, value := range a.Options { // as for psql, they replace the parts before the "?"
+		s.add(name, value, fromURL)
+	}
+	other, err := backend.ParseAddress(raw, schemesWithPort("1"))
+	if err != nil {
+		return nil, err
+	}
 	var hosts, ports []string
 	for _, addr := range a.Hosts {
 		host, port, _ := net.SplitHostPort(addr)
 		hosts, ports = append(hosts, host), append(ports, port)
 	}
-	values := map[string]string{
-		"host": strings.Join(hosts, ","), "port": strings.Join(ports, ","), "user": a.User, "password": a.Password,
-		"dbname": strings.TrimPrefix(a.Path, "/"),
+	if len(hosts) > 0 && s.has("host") && !(slices.Equal(hosts, []string{"localhost"}) && isSocket(s.get("host"))) {
+		return nil, backend.InvalidURL("a host and ?host exclude each other")
 	}
-	for _, name := range libraryOptions {
-		values[name] = cmp.Or(values[name], a.Options[name])
+	s.add("host", strings.Join(hosts, ","), fromURL)
+	if slices.ContainsFunc(a.Hosts, func(addr string) bool { return slices.Contains(other.Hosts, addr) }) { // it names a port
+		s.add("port", strings.Join(ports, ","), fromURL)
 	}
-	var all []string
-	for name, value := range values {
-		if value != "" {
-			all = append(all, name+"='"+strings.NewReplacer(`'`, `\'`, `\`, `\\`).Replace(value)+"'")
-		}
+	s.add("dbname", strings.TrimPrefix(a.Path, "/"), fromURL)
+	s.add("user", a.User, fromURL)
+	s.add("password", a.Password, fromURL)
+	return s, s.translateTLS(strings.HasPrefix(strings.ToLower(raw), "jdbc:"))
+}
+
+// hosts returns all servers, in order.
+func (o Options) hosts() []pq.ConfigMultihost {
+	first := pq.ConfigMultihost{Host: cmp.Or(o.Server.Host, "localhost"), Hostaddr: o.Server.Hostaddr, Port: cmp.Or(o.Server.Port, 5432)}
+	return append([]pq.ConfigMultihost{first}, o.Server.Multi...)
+}
+
+// database returns the name of the database. The server's default is the name of the user.
+func (o Options) database() string { return cmp.Or(o.Server.Database, o.Server.User) }
+
+// isSocket reports whether host is the directory of a Unix socket.
+func isSocket(host string) bool { return filepath.IsAbs(host) || strings.HasPrefix(host, "@") }
+
+// Locate implements backend.Locator.
+func (b *Backend) Locate(name string) []backend.Location {
+	o := b.opts
+	var servers []string
+	for _, host := range o.hosts() {
+		_, address := networkAddress(host)
+		servers = append(servers, address)
 	}
-	slices.Sort(all)
-	return strings.Join(all, " ")
+	source := cmp.Or(o.settings["hostaddr"].source, o.settings.source("host"))
+	if port := o.settings["port"].source; port != "" && port != source {
+		source += ", port from " + port
+	}
+	return []backend.Location{
+		{What: "server", Value: strings.Join(servers, ","), Source: source},
+		{What: "database", Value: o.database(), Source: o.settings.source("dbname")},
+		{What: "table", Value: o.addSchema("dlock_lock"), Source: o.settings.source("schema")},
+		{What: "key", Value: fmt.Sprintf("(%q, %q)", o.Namespace, name), Source: "namespace and name"},
+	}
 }
 
 // address returns the URL of the database without secrets.
@@ -127,16 +158,13 @@ func (o Options) address() string {
 	if o.Server.Database != "" {
 		a.Path = "/" + o.Server.Database
 	}
-	add := func(host string, port uint16) {
-		if filepath.IsAbs(host) || strings.HasPrefix(host, "@") { // the directory of a Unix socket
-			a.Options["host"] = host
-			return
+	for _, h := range o.hosts() {
+		port := strconv.Itoa(int(h.Port))
+		if !isSocket(h.Host) {
+			a.Hosts = append(a.Hosts, net.JoinHostPort(h.Host, port))
+		} else if a.Options["host"] = h.Host; o.settings.source("port") == fromURL {
+			a.Options["port"] = port
 		}
-		a.Hosts = append(a.Hosts, net.JoinHostPort(host, strconv.Itoa(int(port))))
-	}
-	add(cmp.Or(o.Server.Host, "localhost"), o.Server.Port)
-	for _, m := range o.Server.Multi {
-		add(m.Host, m.Port)
 	}
 	if a.Path == "" && len(a.Hosts) == 0 {
 		a.Path = "/"
@@ -147,40 +175,5 @@ func (o Options) address() string {
 	if o.Schema != defaultSchema {
 		a.Options["schema"] = o.Schema
 	}
-	return a.Show("host", "advisory", "schema")
-}
-
-// defaultSchema exists in each new database.
-const defaultSchema = "public"
-
-// addSchema adds the schema to the name of the table. Otherwise two jobs might use different tables: the search path
-// depends on the user, and behind a pooler also on what other clients have set.
-func (o Options) addSchema(statement string) string {
-	schema := o.Schema
-	if schema != defaultSchema {
-		schema = pq.QuoteIdentifier(schema)
-	}
-	return strings.ReplaceAll(statement, "dlock_lock", schema+".dlock_lock")
-}
-
-// createTable creates the table. Names have the collation "C", so that no two of them are equal.
-const createTable = `CREATE TABLE IF NOT EXISTS dlock_lock (
-	namespace text COLLATE "C" NOT NULL,
-	name text COLLATE "C" NOT NULL,
-	record text NOT NULL,
-	version text NOT NULL,
-	updated timestamptz NOT NULL DEFAULT now(),
-	PRIMARY KEY (namespace, name))`
-
-// setup returns the statements with which an administrator creates the table and lets the user use it.
-func (o Options) setup() string {
-	user, usage := "…", ""
-	if o.Server.User != "" {
-		user = pq.QuoteIdentifier(o.Server.User)
-	}
-	if o.Schema != defaultSchema { // everybody may use that one
-		usage = "GRANT USAGE ON SCHEMA " + pq.QuoteIdentifier(o.Schema) + " TO " + user + "; "
-	}
-	table := strings.Join(strings.Fields(createTable), " ")
-	return o.addSchema(table + "; " + usage + "GRANT SELECT, INSERT, UPDATE, DELETE ON dlock_lock TO " + user)
+	return a.Show("host", "port", "advisory", "schema")
 }

@@ -85,7 +85,7 @@ func TestOneConnectionWithoutTLS(t *testing.T) {
 	}
 }
 
-// TestTLS waits for a notification through TLS, whose records the type wire must understand.
+// TestTLS waits for a notification through TLS.
 func TestTLS(t *testing.T) {
 	t.Parallel()
 	dir, err := os.MkdirTemp("", "dlock")

@@ -34,7 +34,11 @@ func (st store) Add(ctx context.Context, name string, e record.Entry) (int, erro
 
 // Update changes the row of an entry.
 func (st store) Update(ctx context.Context, name string, e record.Entry) (int, bool, error) {
-	return st.writeEntry(ctx, updateEntry, name, e)
+	ahead, found, err := st.writeEntry(ctx, updateEntry, name, e)
+	if code(err) == undefinedTable {
+		err = nil
+	}
+	return ahead, found, err
 }
 
 func (st store) writeEntry(ctx context.Context, statement, name string, e record.Entry) (ahead int, found bool, err error) {
@@ -43,8 +47,7 @@ func (st store) writeEntry(ctx context.Context, statement, name string, e record
 		if err != nil {
 			return err
 		}
-		n, _ := row[0].(int64)
-		ahead, found = int(n), row[1] == true
+		ahead, found = int(row.number(0)), row.is(1)
 		return nil
 	})
 	return ahead, found, err
@@ -65,9 +68,7 @@ func (st store) Entries(ctx context.Context, name, after string, n int) (list []
 	err = st.b.with(ctx, func(s *session) error {
 		rows, err := s.query(ctx, readEntries, st.b.opts.Namespace, name, after, strconv.Itoa(n))
 		for _, row := range rows {
-			key, _ := row[0].(string)
-			text, _ := row[1].(string)
-			list = append(list, record.Entry{Key: key, Text: []byte(text)})
+			list = append(list, record.Entry{Key: row.text(0), Text: row[1]})
 		}
 		return err
 	})

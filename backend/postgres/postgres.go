@@ -10,11 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/lib/pq"
-
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/record"
-	"github.com/dlock/dlock/internal/boottime"
 )
 
 // Backend is the locks of one namespace in one database. It connects when first used.
@@ -22,12 +19,12 @@ type Backend struct {
 	*record.Engine
 	opts Options
 
-	server   atomic.Pointer[pq.Config] // as last read; only the credentials differ from opts.Server
-	reloader backend.Reloader[Options]
+	credentials atomic.Pointer[Options] // as last read; the server and the database always come from opts
+	reloader    backend.Reloader[Options]
 
-	pooled   atomic.Bool  // a pooler is between us and the server
-	notified sync.Map     // notifications that no waiter has seen yet, by channel
-	woken    atomic.Int64 // when this process last notified a waiter, as a boottime.Instant
+	pooled   atomic.Bool // a pooler is between us and the server
+	notified sync.Map    // notifications that no waiter has seen yet, by channel
+	wrote    atomic.Bool // a Swap has succeeded, so the table was sound
 
 	mu     sync.Mutex
 	idle   []*session
@@ -41,7 +38,7 @@ func New(opts Options) *Backend {
 	}
 	b := &Backend{opts: opts}
 	b.Engine = record.NewEngine(store{b}, b.Limits)
-	b.server.Store(&opts.Server)
+	b.credentials.Store(&opts)
 	b.reloader = backend.Reloader[Options]{Read: opts.Reload, Address: Options.address, Warn: opts.Warn}
 	return b
 }
@@ -55,13 +52,8 @@ func (b *Backend) Limits() backend.Limits {
 	return l
 }
 
-// startTime is about what the next command needs to start.
-const startTime = 15 * time.Millisecond
-
-// Close closes the idle connections. If this process has just released a lock to a waiter, Close first lets the next
-// command start: the server needs as much processor time to end a connection.
+// Close closes the idle connections.
 func (b *Backend) Close() error {
-	time.Sleep(startTime - boottime.Now().Sub(boottime.Instant(b.woken.Load())))
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.closed = true

@@ -1,183 +1,111 @@
 package postgres
 
 import (
+	"cmp"
 	"context"
-	"database/sql/driver"
 	"errors"
-	"io"
-	"reflect"
-	"slices"
+	"strconv"
 	"time"
 
-	"github.com/lib/pq"
+	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/dlock/dlock/internal/boottime"
 )
 
-// idleLimit is how long unused connections stay open, except for the last one. A holder keeps that, so that it can renew its
-// lease while others use all connections of the server.
-const idleLimit = 5 * time.Second
-
-// session is one connection.
+// session is one connection, which one goroutine uses at a time.
 type session struct {
-	b       *Backend
-	conn    driver.Conn
-	wire    *wire
-	channel string      // that it listens to
-	swap    driver.Stmt // the statement usualSwap, prepared for a waiter, or nil
-	close   *time.Timer // while it is idle
-	parked  boottime.Instant
+	b         *Backend
+	conn      *pgconn.PgConn
+	channel   string      // that it listens to
+	abandoned bool        // a request that nobody waits for still uses conn, and closes it afterwards
+	close     *time.Timer // while it is idle
+	parked    boottime.Instant
 }
 
-// connect makes a new session.
-func (b *Backend) connect(ctx context.Context) (s *session, err error) {
-	err = b.reloader.Connect(b.opts.address(), func() error {
-		s, err = b.connectOnce(ctx)
-		return err
-	}, refused, func(o Options) { b.server.Store(&o.Server) })
-	return s, err
+// end closes the connection.
+func (s *session) end() {
+	if !s.abandoned {
+		closeConn(s.conn)
+	}
 }
 
-func (b *Backend) connectOnce(ctx context.Context) (*session, error) {
-	connector, err := pq.NewConnectorConfig(*b.server.Load())
-	if err != nil {
-		return nil, b.translate(err)
-	}
-	d := &dialer{ctx: ctx}
-	connector.Dialer(d)
-	conn, err := connector.Connect(ctx)
-	d.done()
-	if err != nil {
-		return nil, b.translate(err)
-	}
-	pq.SetNotificationHandler(conn, func(n *pq.Notification) { b.notified.Store(n.Channel, n.Extra) })
-	return &session{b: b, conn: conn, wire: d.last}, nil
-}
-
-// session returns an idle session, or a new one. It prefers one that listens to channel, and then one that listens to none.
-func (b *Backend) session(ctx context.Context, channel string) (*session, error) {
-	for _, fits := range []func(*session) bool{
-		func(s *session) bool { return s.channel == channel },
-		func(s *session) bool { return s.channel == "" },
-		func(*session) bool { return true }, // it listens for another waiter, which will listen again on its next session
-	} {
-		if s := b.takeIdle(fits); s != nil {
-			return b.reconnect(ctx, s), nil
-		}
-	}
-	return b.connect(ctx)
-}
-
-// reconnect replaces a session that was idle for long, because a failover or a firewall may have cut it off. If the server
-// accepts no new session in time, it returns the old one.
-func (b *Backend) reconnect(ctx context.Context, old *session) *session {
-	if boottime.Now().Sub(old.parked) < idleLimit {
-		return old
-	}
-	ctx, cancel := context.WithTimeout(ctx, hostLimit) // the request needs the rest of its time
+func closeConn(conn *pgconn.PgConn) {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
-	s, err := b.connect(ctx)
-	if err != nil {
-		return old
-	}
-	old.end()
-	return s
+	_ = conn.Close(ctx) // the server may have closed it
 }
 
-func (b *Backend) takeIdle(fits func(*session) bool) *session {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	i := slices.IndexFunc(b.idle, fits)
-	if i < 0 {
-		return nil
-	}
-	s := b.idle[i]
-	b.idle = slices.Delete(b.idle, i, i+1)
-	s.close.Stop()
-	return s
-}
+// processID returns the process that serves us, as the server said when we connected. A pooler makes up a number.
+func (s *session) processID() int64 { return int64(s.conn.PID()) }
 
-// park keeps a session that works for the next use.
-func (b *Backend) park(s *session) {
-	if !s.conn.(driver.Validator).IsValid() {
-		s.end()
-		return
-	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.closed {
-		s.end()
-		return
-	}
-	b.idle = append(b.idle, s)
-	s.parked = boottime.Now()
-	s.close = time.AfterFunc(idleLimit, func() { b.closeIdle(s) })
-}
+// answerLimit is how long an abandoned request waits for its answer.
+const answerLimit = time.Minute
 
-// closeIdle closes an idle session unless it is the last one.
-func (b *Backend) closeIdle(s *session) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if i := slices.Index(b.idle, s); i >= 0 && len(b.idle) > 1 {
-		b.idle = slices.Delete(b.idle, i, i+1)
-		s.end()
+// request calls send, and returns its result. If ctx ends first, the connection stays open until the answer comes. PgBouncer
+// closes its connection to the server if the client leaves earlier, and opens the next one slowly. So a few hundred
+// impatient clients would keep it from doing anything else.
+func (s *session) request(ctx context.Context, send func(context.Context) *pgconn.Result) ([]values, error) {
+	if s.abandoned || ctx.Err() != nil {
+		return nil, s.b.translate(cmp.Or(ctx.Err(), pgconn.ErrConnClosed))
+	}
+	answer := make(chan *pgconn.Result, 1)
+	go func() { answer <- send(context.Background()) }()
+	select {
+	case r := <-answer:
+		if r.Err != nil {
+			return nil, s.b.translate(r.Err)
+		}
+		rows := make([]values, len(r.Rows))
+		for i, row := range r.Rows {
+			rows[i] = row
+		}
+		return rows, nil
+	case <-ctx.Done():
+		s.abandoned = true
+		limit := time.AfterFunc(answerLimit, func() { s.conn.Conn().Close() })
+		go func() {
+			<-answer
+			limit.Stop()
+			closeConn(s.conn)
+		}()
+		return nil, s.b.translate(ctx.Err())
 	}
 }
 
-func (s *session) end() { _ = s.conn.Close() } // the server may have closed it
-
-// processID returns the process that serves us, as the server said when we connected. A pooler makes up a
-// number. lib/pq needs the number to cancel requests, and does not tell it.
-func (s *session) processID() int64 {
-	if pid := reflect.Indirect(reflect.ValueOf(s.conn)).FieldByName("pid"); pid.CanInt() {
-		return pid.Int()
+// text returns a statement as it is sent. That of a waiter starts with its channel, see listeners.
+func (s *session) text(statement string) string {
+	if s.channel != "" {
+		statement = "/* " + s.channel + " */ " + statement
 	}
-	return 0 // as with a pooler: waiters look at the lock now and then
+	return s.b.opts.addSchema(statement)
 }
 
 // exec runs statements without values.
 func (s *session) exec(ctx context.Context, statements string) error {
-	defer s.wire.until(ctx)()
-	_, err := s.conn.(driver.ExecerContext).ExecContext(context.Background(), s.b.opts.addSchema(statements), nil)
-	return s.b.translate(err)
+	text := s.text(statements)
+	_, err := s.request(ctx, func(ctx context.Context) *pgconn.Result { return &pgconn.Result{Err: s.conn.Exec(ctx, text).Close()} })
+	return err
 }
 
-// query runs one statement in one round trip, and returns its rows. The values are strings, int64 or
-// bool, or nil for NULL.
-func (s *session) query(ctx context.Context, statement string, args ...string) ([][]driver.Value, error) {
-	defer s.wire.until(ctx)()
-	values := make([]driver.NamedValue, len(args))
+// query runs one statement in one round trip, and returns its rows.
+func (s *session) query(ctx context.Context, statement string, args ...string) ([]values, error) {
+	params := make([][]byte, len(args))
 	for i, arg := range args {
-		values[i] = driver.NamedValue{Ordinal: i + 1, Value: arg}
+		params[i] = []byte(arg)
 	}
-	// Without a context of its own, lib/pq does not try to cancel the statement, which takes it
-	// another connection and up to ten seconds.
-	var rows driver.Rows
-	var err error
-	if s.swap != nil && statement == usualSwap {
-		rows, err = s.swap.(driver.StmtQueryContext).QueryContext(context.Background(), values)
-	} else {
-		rows, err = s.conn.(driver.QueryerContext).QueryContext(context.Background(), s.b.opts.addSchema(statement), values)
+	if s.channel != "" && statement == usualSwap {
+		return s.request(ctx, func(ctx context.Context) *pgconn.Result {
+			return s.conn.ExecPrepared(ctx, "swap", params, nil, nil).Read()
+		})
 	}
-	if err != nil {
-		return nil, s.b.translate(err)
-	}
-	defer rows.Close()
-	var all [][]driver.Value
-	for {
-		row := make([]driver.Value, len(rows.Columns()))
-		switch err := rows.Next(row); {
-		case errors.Is(err, io.EOF):
-			return all, nil
-		case err != nil:
-			return nil, s.b.translate(err)
-		}
-		all = append(all, row)
-	}
+	text := s.text(statement)
+	return s.request(ctx, func(ctx context.Context) *pgconn.Result {
+		return s.conn.ExecParams(ctx, text, params, nil, nil, nil).Read()
+	})
 }
 
 // one runs a statement that returns one row.
-func (s *session) one(ctx context.Context, statement string, args ...string) ([]driver.Value, error) {
+func (s *session) one(ctx context.Context, statement string, args ...string) (values, error) {
 	rows, err := s.query(ctx, statement, args...)
 	if err != nil {
 		return nil, err
@@ -186,4 +114,16 @@ func (s *session) one(ctx context.Context, statement string, args ...string) ([]
 		return nil, s.b.translate(errors.New("the server did not answer with one row"))
 	}
 	return rows[0], nil
+}
+
+// values are the columns of one row as text, or nil for NULL.
+type values [][]byte
+
+func (v values) text(i int) string { return string(v[i]) }
+func (v values) is(i int) bool     { return v.text(i) == "t" }
+
+// number returns column i, or 0 if it is not a number.
+func (v values) number(i int) int64 {
+	n, _ := strconv.ParseInt(v.text(i), 10, 64)
+	return n
 }

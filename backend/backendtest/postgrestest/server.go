@@ -3,6 +3,7 @@
 package postgrestest
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"database/sql"
 	"errors"
@@ -76,7 +77,10 @@ func empty(t testing.TB) string {
 			return err
 		}
 		name, args := asServer(t, program(t, "initdb"), "--pgdata="+data, "--username="+User, "--pwfile="+password, "--auth=scram-sha-256",
-			"--encoding=UTF8", "--locale=C.UTF-8", "--no-sync", "--wal-segsize=1")
+			"--encoding=UTF8", "--locale=C.UTF-8", "--no-sync")
+		if !bytes.Contains(version, []byte(") 10.")) {
+			args = append(args, "--wal-segsize=1")
+		}
 		if out, err := exec.Command(name, args...).CombinedOutput(); err != nil {
 			return fmt.Errorf("initdb: %w\n%s", err, out)
 		}
@@ -90,9 +94,14 @@ func empty(t testing.TB) string {
 	})
 }
 
-// program returns the path of a program of the server. Debian keeps them out of PATH.
+// program returns the path of a program of the server. Debian keeps them out of PATH, so a server on PATH comes first.
 func program(t testing.TB, name string) string {
 	t.Helper()
+	if server, err := exec.LookPath("postgres"); err == nil {
+		if path, err := exec.LookPath(filepath.Join(filepath.Dir(server), name)); err == nil {
+			return path
+		}
+	}
 	found, _ := filepath.Glob("/usr/lib/postgresql/*/bin/" + name)
 	if len(found) == 0 {
 		return daemon.Find(t, name, install)
@@ -245,7 +254,9 @@ func (s *Server) dsn(database string) string {
 // Database makes a database.
 func (s *Server) Database(name string) {
 	s.t.Helper()
-	s.Do(`CREATE DATABASE "` + name + `" STRATEGY file_copy`)
+	if create := `CREATE DATABASE "` + name + `"`; s.Try(create+" STRATEGY file_copy") != nil { // the only way before PostgreSQL 15
+		s.Do(create)
+	}
 }
 
 // Do runs statements in the database d, which must succeed.

@@ -1,0 +1,155 @@
+package postgres
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"path/filepath"
+	"strconv"
+	"sync/atomic"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/lib/pq"
+)
+
+// hostLimit is how long one of several servers may take before dlock also asks the next one.
+const hostLimit = time.Second
+
+// keepAlive finds out in half a minute that a host is gone.
+var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 10 * time.Second, Interval: 5 * time.Second, Count: 4}
+
+// connect makes a new session.
+func (b *Backend) connect(ctx context.Context) (s *session, err error) {
+	err = b.reloader.Connect(b.opts.address(), func() error {
+		s, err = b.connectAny(ctx)
+		return err
+	}, refused, func(o Options) { b.credentials.Store(&o) })
+	return s, err
+}
+
+// connectAny asks the servers in order, and returns the first session. It does not give up a slow server for the next one.
+func (b *Backend) connectAny(ctx context.Context) (*session, error) {
+	type attempt struct {
+		s   *session
+		err error
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	attempts, done := make(chan attempt), make(chan struct{})
+	defer close(done)
+	ask := func(host pq.ConfigMultihost) {
+		s, err := b.connectHost(ctx, host)
+		select {
+		case attempts <- attempt{s, err}:
+		case <-done:
+			if err == nil {
+				s.end()
+			}
+		}
+	}
+	var failure error
+	for hosts, pending := b.opts.hosts(), 0; len(hosts)+pending > 0; {
+		var next <-chan time.Time
+		if len(hosts) > 0 {
+			go ask(hosts[0])
+			hosts, pending, next = hosts[1:], pending+1, time.After(hostLimit)
+		}
+		select {
+		case <-next:
+		case a := <-attempts:
+			if pending--; a.err == nil {
+				return a.s, nil
+			}
+			if code(failure) == "" || refused(a.err) { // the answer of a server says most
+				failure = a.err
+			}
+		}
+	}
+	return nil, failure
+}
+
+// connectHost makes a session on one server.
+func (b *Backend) connectHost(ctx context.Context, host pq.ConfigMultihost) (*session, error) {
+	if limit := b.opts.Server.ConnectTimeout; limit > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, limit)
+		defer cancel()
+	}
+	credentials := b.credentials.Load()
+	config, err := b.config(credentials)
+	if err != nil {
+		return nil, b.translate(err)
+	}
+	passwords, skipped := credentials.passwords(host, config.Database)
+	for _, config.Password = range passwords {
+		var conn *pgconn.PgConn
+		if conn, err = credentials.logIn(ctx, *config, host); err == nil {
+			return &session{b: b, conn: conn}, nil
+		}
+		if !refused(err) {
+			return nil, b.translate(err)
+		}
+	}
+	if skipped != nil {
+		return nil, fmt.Errorf("%w. The password file was not used: %v", b.translate(err), skipped)
+	}
+	return nil, b.translate(err)
+}
+
+// logIn opens a connection, with TLS or without. If sslmode allows both, it tries the other way after a refusal.
+func (o Options) logIn(ctx context.Context, config pgconn.Config, host pq.ConfigMultihost) (*pgconn.PgConn, error) {
+	network, address := networkAddress(host)
+	mode, encrypted := o.Server.SSLMode, false
+	if network == "unix" {
+		mode = pq.SSLModeDisable
+	}
+	try := func(config pgconn.Config, useTLS bool) (*pgconn.PgConn, error) {
+		raw, err := (&net.Dialer{KeepAliveConfig: keepAlive}).DialContext(ctx, network, address)
+		if err != nil {
+			return nil, err
+		}
+		conn := raw
+		if useTLS {
+			if conn, err = o.startTLS(ctx, raw, host.Host); err != nil {
+				raw.Close()
+				return nil, err
+			}
+		}
+		encrypted, config.DialFunc = conn != raw, dialOnce(conn)
+		return pgconn.ConnectConfig(ctx, &config)
+	}
+	conn, err := try(config, mode != pq.SSLModeDisable && mode != pq.SSLModeAllow)
+	switch rejected := code(err) == wrongUser; {
+	case mode == pq.SSLModeAllow && rejected:
+		return try(config, true)
+	case mode == pq.SSLModePrefer && (encrypted && rejected || errors.Is(err, errTLS)):
+		return try(config, false)
+	}
+	return conn, err
+}
+
+// dialOnce hands an open connection to pgconn. That dials again only to cancel a request, which would add to the load of a
+// server that is too slow already.
+func dialOnce(conn net.Conn) pgconn.DialFunc {
+	var used atomic.Bool
+	return func(context.Context, string, string) (net.Conn, error) {
+		if used.Swap(true) {
+			return nil, net.ErrClosed
+		}
+		return conn, nil
+	}
+}
+
+// networkAddress returns the arguments of net.Dial for a server.
+func networkAddress(h pq.ConfigMultihost) (network, address string) {
+	switch port := strconv.Itoa(int(h.Port)); {
+	case h.Hostaddr.IsValid():
+		return "tcp", net.JoinHostPort(h.Hostaddr.String(), port)
+	case isSocket(h.Host):
+		return "unix", filepath.Join(h.Host, ".s.PGSQL."+port)
+	default:
+		return "tcp", net.JoinHostPort(h.Host, port)
+	}
+}
