@@ -22,6 +22,7 @@ type acquisition struct {
 	req      backend.Request
 	waiter   *waiter // nil without a session
 	accepted bool    // the server has let this user join the queue
+	memory   memory
 }
 
 // Try asks for the lock once. If a session has expired, Try replaces it, and joins the end of the queue.
@@ -32,11 +33,14 @@ func (a *acquisition) Try(ctx context.Context) (backend.Hold, error) {
 			if err != nil {
 				return nil, err
 			}
-			a.waiter = w
+			a.waiter, w.memory = w, &a.memory
 		}
 		hold, err := a.waiter.try(ctx)
 		if !expired(err) {
 			return hold, a.tolerate(err)
+		}
+		if a.waiter.s.endedEarly() {
+			a.memory.Suspect()
 		}
 		a.b.end(a.waiter.s)
 		a.waiter = nil

@@ -2,6 +2,10 @@ package zookeeper
 
 import (
 	"context"
+	"fmt"
+	"io"
+	"net"
+	"strconv"
 	"strings"
 	"time"
 
@@ -99,4 +103,46 @@ func (b *Backend) checkServers(ctx context.Context) (checks []backend.Check) {
 			"start it, and see that it reaches the others", "%s does not tell its role", addr))
 	}
 	return checks
+}
+
+// Requests returns how many packets the servers of the URL have received, including heartbeats. Servers do not
+// tell that over TLS.
+func (b *Backend) Requests(ctx context.Context) (uint64, error) {
+	if b.opts.TLS != nil {
+		return 0, fmt.Errorf("%w: the packets are not counted over TLS", backend.ErrUnsupported)
+	}
+	var sum uint64
+	for _, addr := range b.opts.Addrs {
+		text, err := serverState(ctx, addr, "Received: ")
+		if err != nil {
+			return 0, fmt.Errorf("%w: %s: srvr: %w", backend.ErrUnavailable, addr, err)
+		}
+		n, err := strconv.ParseUint(text, 10, 64)
+		if err != nil {
+			return 0, fmt.Errorf("%w: %s: srvr: %w", backend.ErrUnavailable, addr, err)
+		}
+		sum += n
+	}
+	return sum, nil
+}
+
+// serverState returns a value from the answer to the command srvr, which every server allows. The client
+// library cannot read the answers of newer servers.
+func serverState(ctx context.Context, addr, name string) (string, error) {
+	c, err := (&net.Dialer{Timeout: handshakeLimit}).DialContext(ctx, "tcp", addr)
+	if err != nil {
+		return "", err
+	}
+	defer c.Close()
+	_ = c.SetDeadline(time.Now().Add(handshakeLimit)) // fails only for a closed connection
+	if _, err := io.WriteString(c, "srvr"); err != nil {
+		return "", err
+	}
+	text, err := io.ReadAll(io.LimitReader(c, 64<<10))
+	for line := range strings.Lines(string(text)) {
+		if value, found := strings.CutPrefix(line, name); found {
+			return strings.TrimSpace(value), nil
+		}
+	}
+	return "", err
 }

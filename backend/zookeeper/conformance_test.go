@@ -2,6 +2,7 @@ package zookeeper_test
 
 import (
 	"fmt"
+	"path"
 	"testing"
 
 	"github.com/dlock/dlock/backend"
@@ -29,7 +30,7 @@ func options(t testing.TB, address, namespace string) zookeeper.Options {
 func TestConformance(t *testing.T) {
 	t.Parallel()
 	server := zktest.Start(t)
-	n := 0
+	client, n := server.Client(), 0
 	for _, tt := range []struct{ name, namespace, query string }{
 		{"with a namespace", "dlock", ""},
 		{"with plain names", "", ""},
@@ -38,11 +39,19 @@ func TestConformance(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			backendtest.Run(t, tt.namespace, func(t *testing.T) backendtest.Service {
 				n++
-				address := fmt.Sprintf("%s/run/%d%s", server.URL(), n, tt.query)
+				root := fmt.Sprint("/run/", n)
+				address := server.URL() + root + tt.query
 				return backendtest.Service{
 					Dial: func(namespace string) backend.Backend { return open(t, address, namespace) },
 					// The client library keeps the session alive, even if nobody renews the lease.
 					Crash: func(b backend.Backend, _ backend.Hold) { b.Close() },
+					Wipe:  func() { zktest.DeleteTree(t, client, root) },
+					Newer: func(name string) {
+						dir := path.Join(root, tt.namespace, name)
+						for _, node := range children(t, client, dir) {
+							set(t, client, dir+"/"+node, `{"version":99,"ttl_ms":"soon"}`)
+						}
+					},
 				}
 			})
 		})

@@ -10,6 +10,7 @@ import (
 	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/backend/queue"
 	"github.com/dlock/dlock/internal/boottime"
+	"github.com/dlock/dlock/internal/queued"
 )
 
 // detachedHold is a lock without a process. It lasts until its lease has ended by the clock of the
@@ -20,6 +21,15 @@ type detachedHold struct {
 	fence uint64
 	ttl   time.Duration
 	lease backend.Lease // as granted, or zero after Attach
+}
+
+// detachment returns the requests that replace the ephemeral nodes of an entry by persistent ones with this data.
+func (l lock) detachment(e entry, version int32, data entryData) []any {
+	changes := l.deletions(e.nodes(), version)
+	for _, node := range e.asDetached().nodes() {
+		changes = append(changes, &zk.CreateRequest{Path: l.dir + "/" + node, Data: queued.Encode(data), Acl: l.b.opts.acl(), Flags: zk.FlagPersistent})
+	}
+	return changes
 }
 
 // Attach finds a detached lock by its token.
@@ -37,7 +47,7 @@ func (b *Backend) Attach(ctx context.Context, name, token string, ttl time.Durat
 		switch {
 		case token == "" || e.token != token:
 		case e.detached:
-			d, err := l.read(ctx, e.node)
+			d, err := l.read(ctx, e)
 			if err != nil {
 				return nil, lostWithNode(err)
 			}
@@ -83,15 +93,13 @@ func (h *detachedHold) Renew(ctx context.Context) (backend.Lease, error) {
 // this and a waiter that deletes it.
 func (h *detachedHold) extend(ctx context.Context, sent boottime.Instant) (backend.Lease, error) {
 	for {
-		before, err := h.read(ctx, h.entry.node)
+		before, err := h.read(ctx, h.entry)
 		if err != nil {
 			return backend.Lease{}, lostWithNode(err)
 		}
 		data := before.entryData
 		data.Until, data.TTL = before.stat.Mtime+before.lease().Milliseconds(), h.ttl.Milliseconds()
-		stat, err := call(ctx, h.s, func(c *zk.Conn) (*zk.Stat, error) {
-			return c.Set(h.dir+"/"+h.entry.node, encodeJSON(data), before.stat.Version)
-		})
+		stat, err := h.rewrite(ctx, h.entry, data, before.stat.Version)
 		if is(err, zk.ErrBadVersion) {
 			continue
 		} else if err != nil {
@@ -109,6 +117,9 @@ func (h *detachedHold) extend(ctx context.Context, sent boottime.Instant) (backe
 func (h *detachedHold) Release(ctx context.Context, _ *backend.Result) error {
 	return contend.Release(ctx, func(ctx context.Context) error {
 		if err := h.connect(); err != nil {
+			return err
+		}
+		if _, err := h.read(ctx, h.entry); queued.IsNewer(err) {
 			return err
 		}
 		return lostWithNode(h.remove(ctx, h.entry))

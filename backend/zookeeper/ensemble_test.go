@@ -75,6 +75,8 @@ func TestLeaderDies(t *testing.T) {
 	req = exclusive(10 * time.Second)
 	req.Name = "detached"
 	behind := backendtest.Wait(t, b(), req)
+	unwatched := backendtest.NoWait(backendtest.Request("unwatched", backendtest.Exclusive))
+	backendtest.MustAcquire(t, b(), backendtest.Detached(backendtest.Request(unwatched.Name, backendtest.Exclusive), time.Second))
 
 	leader.Kill()
 	before := k.Lease()
@@ -95,4 +97,9 @@ func TestLeaderDies(t *testing.T) {
 	backendtest.MustRelease(t, second)
 	backendtest.MustRelease(t, h)
 	backendtest.MustRelease(t, next.Hold(t))
+	cron := b()
+	backendtest.Eventually(t, "a lease of the old leader ends although nobody waits", func() bool {
+		_, err := cron.Acquire(t.Context(), unwatched)
+		return err == nil
+	})
 }

@@ -16,7 +16,7 @@ import (
 type rejection string
 
 const (
-	notServing   rejection = "closes every connection: it has lost its quorum, or has too many connections from this host (maxClientCnxns)"
+	notServing   rejection = "closes every connection: it has lost its quorum or its data, or has too many connections from this host (maxClientCnxns)"
 	notZooKeeper rejection = "is not a ZooKeeper server"
 )
 

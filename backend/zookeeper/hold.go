@@ -3,7 +3,8 @@ package zookeeper
 import (
 	"context"
 	"errors"
-	"sync/atomic"
+	"sync"
+	"time"
 
 	"github.com/go-zookeeper/zk"
 
@@ -16,16 +17,23 @@ import (
 type hold struct {
 	lock
 	entry   entry
-	data    entryData    // what the entry's first node contains
-	version atomic.Int32 // of that node
 	run     record.Run
 	last    lastRun // before this run
 	grant   backend.Grant
 	lost    chan error
 	unwatch context.CancelFunc
+
+	confirmed chan struct{} // closed when no request of take is pending
+
+	mu      sync.Mutex
+	data    entryData // what the entry's first node contains
+	version int32     // of that node
 }
 
-var _ backend.LossReporter = (*hold)(nil)
+var (
+	_ backend.LossReporter = (*hold)(nil)
+	_ backend.Detacher     = (*hold)(nil)
+)
 
 // Grant returns the token, the fencing token, the first lease and the last run.
 func (h *hold) Grant() backend.Grant { return h.grant }
@@ -33,7 +41,38 @@ func (h *hold) Grant() backend.Grant { return h.grant }
 // Lost returns the channel that reports the loss of the lock.
 func (h *hold) Lost() <-chan error { return h.lost }
 
-func (h *hold) path() string { return h.dir + "/" + h.entry.node }
+// stored returns the data of the entry, and the version of its node.
+func (h *hold) stored() (entryData, int32) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.data, h.version
+}
+
+// learn notes what others have written into this version of the entry.
+func (h *hold) learn(data entryData, version int32) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.data.Format, h.data.Revoked, h.data.RevokedBy, h.version = data.Format, data.Revoked, data.RevokedBy, version
+}
+
+// reread reads the entry after its version has changed.
+func (h *hold) reread(ctx context.Context) error {
+	now, err := h.read(ctx, h.entry)
+	if err == nil {
+		h.learn(now.entryData, now.stat.Version)
+	}
+	return err
+}
+
+// awaitConfirmation keeps a request from overtaking that of confirmLater.
+func (h *hold) awaitConfirmation(ctx context.Context) error {
+	select {
+	case <-h.confirmed:
+		return nil
+	case <-ctx.Done():
+		return h.b.noAnswer(nil, context.Cause(ctx))
+	}
+}
 
 // Renew writes the entry's node. An acknowledged write proves that the session is alive, which a read does
 // not. If somebody else has written the node, the lock may have been revoked.
@@ -41,23 +80,22 @@ func (h *hold) Renew(ctx context.Context) (backend.Lease, error) {
 	if _, why := h.s.isUp(); isRejection(why) { // a request would wait for a connection, and could not say why
 		return backend.Lease{}, h.b.noAnswer(why, zk.ErrNoServer)
 	}
-	for {
+	err := h.awaitConfirmation(ctx)
+	for err == nil {
+		data, version := h.stored()
+		if data.Revoked {
+			return backend.Lease{}, backend.RevokedBy(data.RevokedBy)
+		}
 		sent := h.b.clock()
-		stat, err := call(ctx, h.s, func(c *zk.Conn) (*zk.Stat, error) {
-			return c.Set(h.path(), encodeJSON(h.data), h.version.Load())
-		})
-		if err == nil {
-			h.version.Store(stat.Version)
+		var stat *zk.Stat
+		if stat, err = h.rewrite(ctx, h.entry, data, version); err == nil {
+			h.learn(data, stat.Version)
 			return h.s.lease(sent), nil
-		} else if !is(err, zk.ErrBadVersion) {
-			return backend.Lease{}, ended(storedEntry{}, err)
+		} else if is(err, zk.ErrBadVersion) {
+			err = h.reread(ctx)
 		}
-		now, err := h.read(ctx, h.entry.node)
-		if err := ended(now, err); err != nil {
-			return backend.Lease{}, err
-		}
-		h.version.Store(now.stat.Version)
 	}
+	return backend.Lease{}, ended(storedEntry{}, err)
 }
 
 // ended returns backend.ErrLost or backend.ErrRevoked if the result of reading the entry's node means that.
@@ -66,7 +104,7 @@ func ended(now storedEntry, err error) error {
 	case expired(err), is(err, zk.ErrNoNode):
 		return backend.ErrLost
 	case err == nil && now.Revoked:
-		return backend.ErrRevoked
+		return backend.RevokedBy(now.RevokedBy)
 	}
 	return err
 }
@@ -90,17 +128,48 @@ func (h *hold) awaitChange(ctx context.Context) error {
 func (h *hold) Release(ctx context.Context, ran *backend.Result) error {
 	h.unwatch()
 	defer h.b.end(h.s)
-	err := h.release(ctx, h.entry.nodes(), ran)
+	err := h.end(ctx, h.deletions(h.entry.nodes(), anyVersion), ran)
 	if errors.Is(err, backend.ErrDenied) {
-		return h.release(ctx, nil, ran)
+		return h.end(ctx, nil, ran)
 	}
 	return err
 }
 
-func (h *hold) release(ctx context.Context, nodes []string, ran *backend.Result) error {
+// Detach replaces the entry by a detached one with the same position, and records in the same step how the run has ended.
+func (h *hold) Detach(ctx context.Context, left time.Duration, ran *backend.Result) error {
+	h.unwatch()
+	defer h.b.end(h.s)
+	for {
+		data, version := h.stored()
+		if data.Revoked {
+			return h.Release(ctx, ran)
+		}
+		data.Owner.Kind, data.Owner.MinHold = backend.Detached, true
+		data.TTL, data.Fence = (left + time.Millisecond - 1).Milliseconds(), h.grant.Fence
+		if err := h.end(ctx, h.detachment(h.entry, version, data), ran); !is(err, zk.ErrBadVersion) {
+			return err
+		}
+		if err := h.reread(ctx); err != nil {
+			return ended(storedEntry{}, err)
+		}
+	}
+}
+
+// end makes changes to the queue, and ends the run.
+func (h *hold) end(ctx context.Context, changes []any, ran *backend.Result) error {
+	if err := h.awaitConfirmation(ctx); err != nil {
+		return err
+	}
 	var ended *record.Run
 	if ran != nil {
-		ended = &record.Run{Host: h.run.Host, Start: h.run.Start, Result: ran}
+		ended = new(h.run)
+		ended.Result = ran
 	}
-	return contend.Release(ctx, func(ctx context.Context) error { return h.endRun(ctx, h.data.Token, nodes, h.last, ended) })
+	return contend.Release(ctx, func(ctx context.Context) error {
+		err := h.endRun(ctx, h.entry.token, changes, h.last, ended)
+		if is(err, zk.ErrBadVersion) {
+			return zk.ErrBadVersion // the same changes cannot succeed
+		}
+		return err
+	})
 }

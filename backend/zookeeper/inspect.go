@@ -1,13 +1,12 @@
 package zookeeper
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"net"
+	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -16,6 +15,7 @@ import (
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/queue"
 	"github.com/dlock/dlock/backend/record"
+	"github.com/dlock/dlock/internal/queued"
 )
 
 // Inspect returns the state of locks. Without names, it returns all listed locks of the namespace.
@@ -24,87 +24,87 @@ func (b *Backend) Inspect(ctx context.Context, names ...string) ([]backend.Statu
 	if err != nil {
 		return nil, err
 	}
-	all := len(names) == 0
-	if all {
-		if names, err = b.names(ctx, s); err != nil {
+	in := queued.Inspection{Names: names, All: len(names) == 0, Size: 1, Parallel: pipelined}
+	var known map[string]parts
+	if in.All {
+		if known, err = b.names(ctx, s); err != nil {
 			return nil, err
 		}
+		in.Names = slices.Sorted(maps.Keys(known))
 	}
 	ahead, err := b.serverAhead(ctx, s)
 	if err != nil {
 		return nil, err
 	}
-	var list []backend.Status
-	for _, name := range names {
-		st, err := b.inspect(ctx, s, name, ahead)
-		if err != nil && (!all || backend.Retryable(err) || ctx.Err() != nil) {
-			return nil, err
-		}
-		st.Err = err
-		if !all || st.Listed() {
-			list = append(list, st)
-		}
+	in.Read = func(ctx context.Context, names []string) ([]backend.Status, error) {
+		st, err := b.inspect(ctx, s, names[0], cmp.Or(known[names[0]], queuePart|runsPart|periodPart), ahead)
+		return []backend.Status{st}, err
 	}
-	return list, nil
+	return in.Run(ctx)
 }
 
-// names returns the names of all locks of the namespace in order.
-func (b *Backend) names(ctx context.Context, s *session) ([]string, error) {
-	base := b.base()
-	if base == "" {
-		base = "/"
-	}
-	nodes, err := call(ctx, s, func(c *zk.Conn) ([]string, error) {
-		nodes, _, err := c.Children(base)
-		return nodes, err
-	})
-	if err != nil && !is(err, zk.ErrNoNode) {
-		return nil, err
-	}
-	var names []string
-	for _, node := range nodes {
-		if name, ok := b.lockName(node); ok {
-			names = append(names, name)
+// pipelined is how many locks Inspect reads at the same time. The client library cannot read several nodes in one request.
+const pipelined = 256
+
+// parts says which nodes of a lock exist.
+type parts uint8
+
+const (
+	queuePart parts = 1 << iota
+	runsPart
+	periodPart
+)
+
+// names returns all locks of the namespace. The server deletes the node of a free lock, but not its last run.
+func (b *Backend) names(ctx context.Context, s *session) (map[string]parts, error) {
+	names := map[string]parts{}
+	for part, dir := range map[parts]string{queuePart: cmp.Or(b.base(), "/"), runsPart: b.base() + "/" + runsNode, periodPart: b.base() + "/" + periodsNode} {
+		nodes, err := s.children(ctx, dir)
+		if err != nil && (part == queuePart || !errors.Is(err, backend.ErrDenied)) { // another user may have created the others
+			return nil, err
+		}
+		for _, node := range nodes {
+			if name, ok := b.lockName(node); ok {
+				names[name] |= part
+			}
 		}
 	}
-	slices.Sort(names)
 	return names, nil
 }
 
-// serverAhead returns by how many milliseconds the clock of the server is ahead of ours. If this user may not
-// create nodes, it returns 0: then only the shown times are wrong.
-func (b *Backend) serverAhead(ctx context.Context, s *session) (int64, error) {
-	stat, err := b.serverClock(ctx, s)
-	if is(err, zk.ErrNoNode) || errors.Is(err, backend.ErrDenied) {
-		return 0, nil
-	} else if err != nil {
-		return 0, err
+// inspect reads these parts of a lock. The clock of the server is ahead by so many milliseconds.
+func (b *Backend) inspect(ctx context.Context, s *session, name string, p parts, ahead int64) (st backend.Status, err error) {
+	l, now := b.lock(s, name), time.Now().UnixMilli()+ahead
+	st.Name = name
+	if p&queuePart != 0 {
+		err = l.showQueue(ctx, &st, now)
 	}
-	return stat.Mtime - time.Now().UnixMilli(), nil
+	if p&runsPart != 0 && err == nil {
+		st.Last, err = l.lastRun(ctx, now)
+	}
+	if p&periodPart != 0 && err == nil {
+		var period backend.PeriodRecord
+		if period, err = l.readPeriod(ctx, ahead); period.Text != nil {
+			st.Period = &period
+		}
+	}
+	return st, err
 }
 
-func (b *Backend) inspect(ctx context.Context, s *session, name string, ahead int64) (backend.Status, error) {
-	st := backend.Status{Name: name}
-	if err := backend.CheckName(name); err != nil {
-		return st, err
-	}
-	l := b.lock(s, name)
+// showQueue reads the entries, and adds them and their problems to st.
+func (l lock) showQueue(ctx context.Context, st *backend.Status, now int64) error {
 	found, err := l.list(ctx)
 	if err != nil {
-		return st, err
-	}
-	now := time.Now().UnixMilli() + ahead
-	if st.Last, err = l.lastRun(ctx, now); err != nil {
-		return st, err
+		return err
 	}
 	var present []entry
 	var data []storedEntry
 	for i, e := range found.entries {
-		d, err := l.read(ctx, e.node)
+		d, err := l.read(ctx, e)
 		if is(err, zk.ErrNoNode) {
 			continue
 		} else if err != nil {
-			return st, err
+			return err
 		}
 		st.Problems = append(st.Problems, problems(e, d, found.entries[i+1:], now)...)
 		if !e.detached || d.left(now) > 0 {
@@ -114,8 +114,8 @@ func (b *Backend) inspect(ctx context.Context, s *session, name string, ahead in
 	if slices.ContainsFunc(present, func(e entry) bool { return e.recipe != present[0].recipe }) {
 		st.Problems = append(st.Problems, "entries of Curator's InterProcessReadWriteLock are in one queue with others, and do not exclude each other")
 	}
-	show(&st, present, data, now)
-	return st, nil
+	show(st, present, data, now)
+	return nil
 }
 
 // lastRun returns the last run, and changes nothing.
@@ -159,6 +159,7 @@ func showHolder(e entry, d storedEntry, now int64) backend.Holder {
 	h := backend.Holder{
 		Token: e.token, Owner: owner(e, d), Mode: e.mode, Fence: d.fence(), Held: elapsed(now, d.since()), Revoked: d.Revoked,
 	}
+	h.Tail = h.Owner.MinHold
 	switch {
 	case e.token == "":
 		h.Held = elapsed(now, d.stat.Ctime)
@@ -177,82 +178,9 @@ func owner(e entry, d storedEntry) backend.Owner {
 	case e.token == "":
 		return backend.Owner{Kind: backend.Foreign}
 	case e.detached:
-		o.Kind = backend.Detached
+		o.Kind, o.MinHold = backend.Detached, o.MinHold || strings.HasPrefix(e.node, "_t_")
 	case o.Kind == "": // the record cannot be read
 		o.Kind = backend.Foreign
 	}
 	return o
-}
-
-var (
-	_ backend.Counter   = (*Backend)(nil)
-	_ backend.Forgetter = (*Backend)(nil)
-)
-
-// Requests returns how many packets the servers of the URL have received, including heartbeats. Servers do not
-// tell that over TLS.
-func (b *Backend) Requests(ctx context.Context) (uint64, error) {
-	if b.opts.TLS != nil {
-		return 0, fmt.Errorf("%w: the packets are not counted over TLS", backend.ErrUnsupported)
-	}
-	var sum uint64
-	for _, addr := range b.opts.Addrs {
-		text, err := serverState(ctx, addr, "Received: ")
-		if err != nil {
-			return 0, fmt.Errorf("%w: %s: srvr: %w", backend.ErrUnavailable, addr, err)
-		}
-		n, err := strconv.ParseUint(text, 10, 64)
-		if err != nil {
-			return 0, fmt.Errorf("%w: %s: srvr: %w", backend.ErrUnavailable, addr, err)
-		}
-		sum += n
-	}
-	return sum, nil
-}
-
-// serverState returns a value from the answer to the command srvr, which every server allows. The client
-// library cannot read the answers of newer servers.
-func serverState(ctx context.Context, addr, name string) (string, error) {
-	c, err := (&net.Dialer{Timeout: handshakeLimit}).DialContext(ctx, "tcp", addr)
-	if err != nil {
-		return "", err
-	}
-	defer c.Close()
-	_ = c.SetDeadline(time.Now().Add(handshakeLimit)) // fails only for a closed connection
-	if _, err := io.WriteString(c, "srvr"); err != nil {
-		return "", err
-	}
-	text, err := io.ReadAll(io.LimitReader(c, 64<<10))
-	for line := range strings.Lines(string(text)) {
-		if value, found := strings.CutPrefix(line, name); found {
-			return strings.TrimSpace(value), nil
-		}
-	}
-	return "", err
-}
-
-// Forget deletes the nodes of a lock without holders and waiters.
-func (b *Backend) Forget(ctx context.Context, name string) error {
-	l, err := b.openLock(name)
-	if err != nil {
-		return err
-	}
-	crashed, err := l.crashedRuns(ctx)
-	if err != nil {
-		return err
-	}
-	paths := []string{l.dir}
-	for token := range crashed {
-		paths = append(paths, l.runNode(token))
-	}
-	for _, path := range append(paths, l.runs) {
-		err := l.delete(ctx, path)
-		switch {
-		case is(err, zk.ErrNotEmpty):
-			return fmt.Errorf("%w: the lock %q is held or waited for", backend.ErrInvalid, name)
-		case err != nil && !is(err, zk.ErrNoNode):
-			return err
-		}
-	}
-	return nil
 }

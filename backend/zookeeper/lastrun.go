@@ -11,6 +11,7 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/record"
+	"github.com/dlock/dlock/internal/queued"
 )
 
 // A lock remembers its runs in persistent nodes outside of its own node, since Curator counts all children of
@@ -30,40 +31,47 @@ type lastRun struct {
 
 // readLast reads the last run that has ended.
 func (l lock) readLast(ctx context.Context) (lastRun, error) {
-	last, err := call(ctx, l.s, func(c *zk.Conn) (lastRun, error) {
-		data, stat, err := c.Get(l.runs)
-		if err != nil {
-			return lastRun{}, err
-		}
-		last := lastRun{stat: *stat}
-		if len(data) > 0 && json.Unmarshal(data, &last.run) != nil {
-			return last, fmt.Errorf("%w: the node %s does not contain the last run of a lock, and dlock does not overwrite it; delete it, or use another lock name", backend.ErrInvalid, l.runs)
-		}
-		return last, nil
-	})
-	if is(err, zk.ErrNoNode) {
-		return lastRun{}, nil
+	data, stat, err := l.s.get(ctx, l.runs)
+	last := lastRun{stat: stat}
+	if err != nil || len(data) == 0 {
+		return last, err
 	}
-	return last, l.b.lacks(err, l.runs, "read it")
+	if err := json.Unmarshal(data, &last.run); err == nil || queued.IsNewer(err) {
+		return last, err
+	}
+	return last, fmt.Errorf("%w: the node %s does not contain the last run of a lock, and dlock does not overwrite it; delete it, or use another lock name", backend.ErrInvalid, l.runs)
 }
+
+// knows reports whether the last run was read after the latest change of a queue. One step changes both when a run begins
+// or ends.
+func (r lastRun) knows(s state) bool { return max(r.stat.Mzxid, r.stat.Pzxid) >= s.stat.Pzxid }
 
 // write returns the request that replaces the last run.
 func (l lock) write(last lastRun, run *record.Run) any {
-	return &zk.SetDataRequest{Path: l.runs, Data: encodeJSON(run), Version: last.stat.Version}
+	return &zk.SetDataRequest{Path: l.runs, Data: queued.Encode(run), Version: last.stat.Version}
 }
 
 // runNode returns the node of a run that has not ended.
 func (l lock) runNode(token string) string { return l.runs + "/" + token }
 
+// trackedVersion is the version of the node of a run that is backend.LastRun.Tracked. The data cannot say that, since the
+// previous release takes all of it for the host. That release writes the node at most once.
+const trackedVersion = 2
+
+// createRun returns the requests that create the node of our run. The last answer has the time of the server.
+func (l lock) createRun(data entryData) []any {
+	path, host := l.runNode(data.Token), []byte(data.Owner.Host)
+	changes := []any{&zk.CreateRequest{Path: path, Data: host, Acl: l.b.opts.acl(), Flags: zk.FlagPersistent}}
+	for range trackedVersion {
+		changes = append(changes, &zk.SetDataRequest{Path: path, Data: host, Version: anyVersion})
+	}
+	return changes
+}
+
 // crashedRuns returns the runs that have crashed, by token.
 func (l lock) crashedRuns(ctx context.Context) (map[string]*record.Run, error) {
-	tokens, err := call(ctx, l.s, func(c *zk.Conn) ([]string, error) {
-		tokens, _, err := c.Children(l.runs)
-		return tokens, err
-	})
-	if is(err, zk.ErrNoNode) {
-		return nil, nil
-	} else if err != nil {
+	tokens, err := l.s.children(ctx, l.runs)
+	if err != nil {
 		return nil, l.b.lacks(err, l.runs, "read its children")
 	}
 	now, err := l.list(ctx) // after the runs, which never come before their entries
@@ -75,19 +83,13 @@ func (l lock) crashedRuns(ctx context.Context) (map[string]*record.Run, error) {
 		if slices.ContainsFunc(now.entries, func(e entry) bool { return e.token == token }) {
 			continue
 		}
-		run, err := call(ctx, l.s, func(c *zk.Conn) (*record.Run, error) {
-			host, stat, err := c.Get(l.runNode(token))
-			if err != nil {
-				return nil, err
-			}
-			return &record.Run{Host: string(host), Start: serverTime(stat.Ctime)}, nil
-		})
-		if is(err, zk.ErrNoNode) { // it has ended since we read the tokens
-			continue
-		} else if err != nil {
+		host, stat, err := l.s.get(ctx, l.runNode(token))
+		if err != nil {
 			return nil, err
 		}
-		crashed[token] = run
+		if stat.Czxid != 0 { // otherwise it has ended since we read the tokens
+			crashed[token] = &record.Run{Host: string(host), Start: serverTime(stat.Ctime), Tracked: stat.Version >= trackedVersion}
+		}
 	}
 	return crashed, nil
 }
@@ -100,18 +102,23 @@ func lastOf(last lastRun, crashed map[string]*record.Run) *record.Run {
 	return last.run
 }
 
-// recordCrashes returns the last run, after it has replaced the nodes of crashed runs. The caller has a run itself.
-func (l lock) recordCrashes(ctx context.Context) (lastRun, error) {
+// tidy reports whether no run has crashed or is in the future. The caller has own nodes of runs itself.
+func (r lastRun) tidy(own int32, now record.Time) bool {
+	return r.stat.NumChildren <= own && !queued.InFuture(r.run, now)
+}
+
+// tidyRuns returns the last run, after it has replaced the nodes of crashed runs, and corrected a start in the future.
+func (l lock) tidyRuns(ctx context.Context, own int32, now record.Time) (lastRun, error) {
 	for {
 		last, err := l.readLast(ctx)
-		if err != nil || last.stat.NumChildren <= 1 {
+		if err != nil || last.tidy(own, now) {
 			return last, err
 		}
 		crashed, err := l.crashedRuns(ctx)
-		if err != nil || len(crashed) == 0 {
+		if err != nil || len(crashed) == 0 && !queued.InFuture(last.run, now) {
 			return last, err
 		}
-		changes := []any{l.write(last, lastOf(last, crashed))}
+		changes := []any{l.write(last, lastOf(last, crashed).NotAfter(now))}
 		for token := range crashed {
 			changes = append(changes, &zk.DeleteRequest{Path: l.runNode(token), Version: anyVersion})
 		}
@@ -121,12 +128,12 @@ func (l lock) recordCrashes(ctx context.Context) (lastRun, error) {
 	}
 }
 
-// endRun deletes nodes of the queue and the node of the run, if there is one. In the same step, it adds ended to the
-// last run, unless ended is nil. The error is backend.ErrLost if the nodes of the queue are gone.
-func (l lock) endRun(ctx context.Context, token string, nodes []string, last lastRun, ended *record.Run) error {
+// endRun makes changes to the queue, and deletes the node of the run, if there is one. In the same step, it adds ended to
+// the last run, unless ended is nil. The error is backend.ErrLost if the nodes of the queue are gone.
+func (l lock) endRun(ctx context.Context, token string, nodes []any, last lastRun, ended *record.Run) error {
 	run := []any{&zk.DeleteRequest{Path: l.runNode(token), Version: anyVersion}}
 	for {
-		changes := append(l.deletions(nodes, anyVersion), run...)
+		changes := slices.Concat(nodes, run)
 		if ended != nil {
 			changes = append(changes, l.write(last, last.run.Add(*ended)))
 		}
@@ -135,7 +142,7 @@ func (l lock) endRun(ctx context.Context, token string, nodes []string, last las
 		switch {
 		case expired(err), refused != nil && refused.index < len(nodes) && is(err, zk.ErrNoNode):
 			return backend.ErrLost
-		case refused == nil, !is(err, zk.ErrNoNode, zk.ErrBadVersion):
+		case refused == nil, refused.index < len(nodes), !is(err, zk.ErrNoNode, zk.ErrBadVersion):
 			return err
 		case refused.index < len(nodes)+len(run):
 			run = nil
@@ -144,11 +151,10 @@ func (l lock) endRun(ctx context.Context, token string, nodes []string, last las
 		if err := l.b.makeNode(ctx, l.s, l.runs); err != nil {
 			return err
 		}
-		if last, err = l.readLast(ctx); err != nil {
+		if last, err = l.readLast(ctx); queued.IsNewer(err) {
+			ended = nil
+		} else if err != nil {
 			return err
 		}
 	}
 }
-
-// serverTime returns milliseconds on the clock of the server as a time of package record.
-func serverTime(millis int64) record.Time { return record.Time(0).Add(backend.Millis(millis)) }

@@ -8,20 +8,22 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/queued"
 )
 
 // lock gives access to one lock through one session.
 type lock struct {
-	b    *Backend
-	s    *session
-	dir  string // the lock's node. The entries of its queue are below it
-	runs string // the node of its last run
+	b      *Backend
+	s      *session
+	dir    string // the lock's node. The entries of its queue are below it
+	runs   string // the node of its last run
+	period string // the node of its period
 }
 
 func (b *Backend) lock(s *session, name string) lock {
 	base := b.base()
 	node := nodeName(base, name)
-	return lock{b, s, base + "/" + node, base + "/" + runsNode + "/" + node}
+	return lock{b, s, base + "/" + node, base + "/" + runsNode + "/" + node, base + "/" + periodsNode + "/" + node}
 }
 
 // openLock returns a lock through the common session.
@@ -36,9 +38,11 @@ func (b *Backend) openLock(name string) (lock, error) {
 // state is a lock at one moment.
 type state struct {
 	entries []entry
-	created int32 // number of nodes that were ever created below the lock's node. The next one gets this number
-	missing bool  // the lock's node does not exist
-	foreign bool  // the lock's node contains data of another program
+	created int32   // number of nodes that were ever created below the lock's node. The next one gets this number
+	missing bool    // the lock's node does not exist
+	foreign bool    // the lock's node contains data of another program
+	stat    zk.Stat // of the lock's node
+	last    lastRun // only waiter.find reads it
 }
 
 // list reads the queue.
@@ -49,7 +53,7 @@ func (l lock) list(ctx context.Context) (state, error) {
 			return state{}, err
 		}
 		created := (stat.Cversion + stat.NumChildren) / 2 // Cversion counts the creations and the deletions
-		return state{entries: parse(nodes), created: created, foreign: isForeign(stat)}, nil
+		return state{entries: parse(nodes), created: created, foreign: isForeign(stat), stat: *stat}, nil
 	})
 	if is(err, zk.ErrNoNode) {
 		return state{missing: true}, nil
@@ -131,4 +135,16 @@ func (l lock) remove(ctx context.Context, e entry) error {
 		}
 	}
 	return err
+}
+
+// Locate returns the servers and the node of a lock.
+func (b *Backend) Locate(name string) []backend.Location {
+	list := []backend.Location{
+		queued.Servers(b.opts.Addrs),
+		{What: "node", Value: b.lock(nil, name).dir, Source: queued.KeySource(b.opts.Chroot, b.opts.Namespace)},
+	}
+	if b.opts.Recipe != Mutex {
+		list = append(list, backend.Location{What: "recipe", Value: string(b.opts.Recipe), Source: "URL"})
+	}
+	return list
 }

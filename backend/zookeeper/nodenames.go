@@ -13,8 +13,9 @@ import (
 // Nodes beside the locks. A percent sign in the name of a lock's node is always followed by two
 // digits, so these names cannot be those of locks.
 const (
-	runsNode  = "_runs%"  // the runs of all locks are below it
-	clockNode = "_clock%" // see serverClock
+	runsNode    = "_runs%"    // the runs of all locks are below it
+	periodsNode = "_periods%" // and their periods below this one
+	clockNode   = "_clock%"   // see serverClock
 )
 
 // base returns the node that contains the locks of the namespace.
@@ -80,10 +81,10 @@ func (b *Backend) makeNode(ctx context.Context, s *session, path string) error {
 }
 
 // create creates one node, unless it exists. The nodes of locks and namespaces are containers. Those of
-// the URL and of runs must stay.
+// the URL, of runs and of periods must stay.
 func (b *Backend) create(ctx context.Context, s *session, path string) error {
-	runs := b.base() + "/" + runsNode
-	container := len(path) > len(b.opts.Chroot) && path != runs && !strings.HasPrefix(path, runs+"/")
+	within := func(node string) bool { return strings.HasPrefix(path+"/", b.base()+"/"+node+"/") }
+	container := len(path) > len(b.opts.Chroot) && !within(runsNode) && !within(periodsNode)
 	err := b.createAs(ctx, s, path, container)
 	if container && unimplemented(err) { // servers before version 3.5 have no containers
 		err = b.createAs(ctx, s, path, false)

@@ -1,14 +1,12 @@
 package zookeeper
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"sync"
 	"time"
 
 	"github.com/go-zookeeper/zk"
-
-	"github.com/dlock/dlock/backend"
 )
 
 // login remembers the credentials that a session has sent.
@@ -57,9 +55,9 @@ func call[T any](ctx context.Context, s *session, send func(*zk.Conn) (T, error)
 		err   error
 	}
 	var none T
-	expired := s.b.translate(zk.ErrSessionExpired, nil)
+	expired := func() error { return s.b.translate(zk.ErrSessionExpired, nil) }
 	if s.hasEnded() {
-		return none, expired
+		return none, expired()
 	}
 	done := make(chan result, 1)
 	go func() {
@@ -68,16 +66,16 @@ func call[T any](ctx context.Context, s *session, send func(*zk.Conn) (T, error)
 	}()
 	select {
 	case r := <-done:
-		if r.err == nil || errors.Is(r.err, backend.ErrInvalid) {
+		if r.err == nil {
 			return r.value, r.err
 		}
 		if s.hasEnded() && !answered(r.err) {
-			return none, expired
+			return none, expired()
 		}
 		_, why := s.isUp()
 		return none, s.b.translate(r.err, why)
 	case <-s.ended:
-		return none, expired
+		return none, expired()
 	case <-ctx.Done():
 		up, why := s.isUp()
 		if up {
@@ -91,6 +89,49 @@ func call[T any](ctx context.Context, s *session, send func(*zk.Conn) (T, error)
 func do(ctx context.Context, s *session, send func(*zk.Conn) error) error {
 	_, err := call(ctx, s, func(c *zk.Conn) (struct{}, error) { return struct{}{}, send(c) })
 	return err
+}
+
+// together sends independent requests at the same time, so that they need one round trip. Their order is undefined.
+// It returns the error of the first one that has failed.
+func together(requests ...func() error) error {
+	errs := make([]error, len(requests))
+	var all sync.WaitGroup
+	for i, send := range requests {
+		all.Go(func() { errs[i] = send() })
+	}
+	all.Wait()
+	return cmp.Or(errs...)
+}
+
+// get returns the data of a node. A missing node has a zero Stat.
+func (s *session) get(ctx context.Context, path string) ([]byte, zk.Stat, error) {
+	type node struct {
+		data []byte
+		stat zk.Stat
+	}
+	n, err := call(ctx, s, func(c *zk.Conn) (node, error) {
+		data, stat, err := c.Get(path)
+		if err != nil {
+			return node{}, err
+		}
+		return node{data, *stat}, nil
+	})
+	if is(err, zk.ErrNoNode) {
+		err = nil
+	}
+	return n.data, n.stat, s.b.lacks(err, path, "read it")
+}
+
+// children returns the nodes below a node, which may be missing.
+func (s *session) children(ctx context.Context, path string) ([]string, error) {
+	nodes, err := call(ctx, s, func(c *zk.Conn) ([]string, error) {
+		nodes, _, err := c.Children(path)
+		return nodes, err
+	})
+	if is(err, zk.ErrNoNode) {
+		err = nil
+	}
+	return nodes, err
 }
 
 // watch sends a request that watches a path. It fails without a connection: the request would wait for one, and

@@ -67,6 +67,8 @@ func (w *wire) Read(b []byte) (int, error) {
 		return 0, notZooKeeper
 	case (err == io.EOF || errors.Is(err, syscall.ECONNRESET)) && !w.greeted && !w.closed:
 		w.s.rejected(notServing)
+	case err != nil && !w.greeted:
+		w.s.handshakeFailed(err)
 	}
 	return n, err
 }

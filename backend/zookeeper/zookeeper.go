@@ -9,7 +9,7 @@
 // A detached lock has no process, so its entry consists of persistent nodes. A waiter deletes them
 // when the lease has ended by the clock of the server.
 //
-// Other persistent nodes remember the last run. See lastrun.go.
+// Other persistent nodes remember the last run and the period. See lastrun.go and period.go.
 //
 // Each dlock run has a session of its own. Its lease is the timeout of that session. See clock.
 package zookeeper
@@ -39,7 +39,13 @@ type Backend struct {
 	warned   sync.Once
 }
 
-var _ backend.Backend = (*Backend)(nil)
+var (
+	_ backend.Backend     = (*Backend)(nil)
+	_ backend.Counter     = (*Backend)(nil)
+	_ backend.Forgetter   = (*Backend)(nil)
+	_ backend.Locator     = (*Backend)(nil)
+	_ backend.PeriodStore = (*Backend)(nil)
+)
 
 // New returns a Backend. It does not connect.
 func New(opts Options) *Backend {

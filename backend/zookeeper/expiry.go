@@ -1,0 +1,58 @@
+package zookeeper
+
+import (
+	"context"
+	"time"
+
+	"github.com/go-zookeeper/zk"
+)
+
+// evict deletes those of these detached entries whose lease has ended. If there were any, the error is errChanged.
+// Otherwise evict returns the time until the first lease may end, or 0 without entries.
+func (l lock) evict(ctx context.Context, detached []entry) (next time.Duration, err error) {
+	const soon = 5 * time.Millisecond // the clock of the server may be a little slower than ours
+	if len(detached) == 0 {
+		return 0, nil
+	}
+	now, err := l.b.serverClock(ctx, l.s)
+	if err != nil {
+		return 0, err
+	}
+	changed := error(nil)
+	for _, e := range detached {
+		d, err := l.read(ctx, e)
+		switch left := d.left(now.Mtime); {
+		case err != nil:
+		case epoch(now.Mzxid) < epoch(d.stat.Mzxid): // an election since we read the time
+			err = errChanged
+		case epoch(now.Mzxid) > epoch(d.stat.Mzxid):
+			err = l.restartLease(ctx, e, d, now)
+		case left > 0:
+			next = minPositive(next, left+soon)
+			continue
+		default: // if the holder has renewed its lease, or another waiter was faster, the version or the node is gone
+			_, err = l.multi(ctx, l.deletions(e.nodes(), d.stat.Version)...)
+		}
+		if err != nil {
+			return 0, err
+		}
+		changed = errChanged
+	}
+	return next, changed
+}
+
+// restartLease lets a lease begin again on the clock of the present leader, since the time of an earlier leader comes from
+// another machine. The new start is stored. Otherwise the lease would never end for runs that do not wait.
+func (l lock) restartLease(ctx context.Context, e entry, d storedEntry, now *zk.Stat) error {
+	data := d.entryData
+	data.Until = now.Mtime + d.lease().Milliseconds()
+	_, err := l.rewrite(ctx, e, data, d.stat.Version)
+	return err
+}
+
+func minPositive(a, b time.Duration) time.Duration {
+	if a == 0 {
+		return b
+	}
+	return min(a, b)
+}
