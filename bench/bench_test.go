@@ -53,6 +53,14 @@ func TestSoundServiceIsCleared(t *testing.T) {
 	if r.Contention.HandOver.Count() == 0 || r.Contention.Drain(c.Hold) < 1 {
 		t.Errorf("%d hand-overs, drained in %.2f times the ideal", r.Contention.HandOver.Count(), r.Contention.Drain(c.Hold))
 	}
+	turns := 0
+	for _, n := range r.Contention.turns {
+		turns += n
+	}
+	if alone := int(r.Uncontended[0].Pair.Count()); r.Competing < turns || r.Competing > r.Holds-alone ||
+		!strings.Contains(r.Verdict(), "No overlap in "+thousands(r.Competing)+" runs") {
+		t.Errorf("%d turns and %d runs alone, but %d of %d count: %s", turns, alone, r.Competing, r.Holds, r.Verdict())
+	}
 	if left, _ := os.ReadDir(dir); len(left) > 0 {
 		t.Errorf("left in the directory: %v", left)
 	}

@@ -34,6 +34,7 @@ type Result struct {
 	Processes   *Programs  `json:"processes,omitempty"`
 	Crash       *Crashed   `json:"crash,omitempty"`
 	Tally
+	Competing  int      `json:"competing_holds"` // holds of a lock that several clients wanted; only these can overlap
 	Errors     int      `json:"errors"`
 	FirstError string   `json:"first_error,omitempty"`
 	Left       []string `json:"left,omitempty"` // locks that could not be removed, and why
@@ -115,10 +116,14 @@ func per(a, b float64) float64 {
 	return a / b
 }
 
-func (r *Result) saw(t Tally) {
+// saw adds the tally of a lock that so many clients have used.
+func (r *Result) saw(t Tally, clients int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.Holds += t.Holds
+	if clients > 1 {
+		r.Competing += t.Holds
+	}
 	r.Overlaps += t.Overlaps
 	r.Regressions += t.Regressions
 }

@@ -102,10 +102,12 @@ func (s *Result) Verdict() string {
 	case !s.Safe():
 		text = fmt.Sprintf("NOT SAFE: overlaps: %s, fencing tokens that did not grow: %s, in %s runs.",
 			thousands(s.Overlaps), thousands(s.Regressions), thousands(s.Holds))
+	case s.Competing == 0:
+		text = "No clients competed for a lock, so exclusion was not tested."
 	case len(starts) > 0:
-		text = fmt.Sprintf("The next job starts %s. No overlap in %s runs.", strings.Join(starts, ", or "), thousands(s.Holds))
+		text = fmt.Sprintf("The next job starts %s. No overlap in %s runs.", strings.Join(starts, ", or "), thousands(s.Competing))
 	default:
-		text = fmt.Sprintf("No overlap in %s runs.", thousands(s.Holds))
+		text = fmt.Sprintf("No overlap in %s runs.", thousands(s.Competing))
 	}
 	if s.Errors > 0 {
 		text += fmt.Sprintf(" Errors: %s. The first: %s", thousands(s.Errors), s.FirstError)

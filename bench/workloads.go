@@ -43,7 +43,7 @@ func (t *target) uncontended(ctx context.Context, d time.Duration) {
 // pairs takes and releases a lock repeatedly until end.
 func (t *target) pairs(ctx context.Context, b backend.Backend, name string, end time.Time, load *Load) {
 	var w witness
-	defer func() { t.result.saw(w.tally) }()
+	defer func() { t.result.saw(w.tally, 1) }()
 	for ctx.Err() == nil && time.Now().Before(end) {
 		asked := time.Now()
 		h, err := t.take(ctx, b, name, true)
@@ -100,7 +100,7 @@ func (t *target) contention(ctx context.Context, d time.Duration) {
 		})
 	}
 	all.Wait()
-	t.result.saw(q.tally)
+	t.result.saw(q.tally, t.Clients)
 	if ctx.Err() != nil {
 		return
 	}
@@ -195,7 +195,7 @@ func (t *target) programs(ctx context.Context, n int, d time.Duration, name stri
 	if err := errors.Join(w.read(log), os.Remove(log)); err != nil && ctx.Err() == nil {
 		t.result.failed(err)
 	}
-	t.result.saw(w.tally)
+	t.result.saw(w.tally, n)
 }
 
 // program executes one dlock run, or flock(1).
@@ -255,7 +255,7 @@ func (t *target) kill(ctx context.Context, name string) error {
 	if isOpen(output) {
 		overlaps = 1 // the command still runs, but the next client has the lock
 	}
-	t.result.saw(Tally{Holds: 1, Overlaps: overlaps})
+	t.result.saw(Tally{Holds: 1, Overlaps: overlaps}, 2)
 	return release(next.hold)
 }
 
