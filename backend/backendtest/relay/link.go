@@ -5,6 +5,7 @@ import (
 	"io"
 	"net"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 )
@@ -19,7 +20,10 @@ const (
 )
 
 // link is one connection through a relay.
-type link struct{ client, server net.Conn }
+type link struct {
+	client, server net.Conn
+	asked          atomic.Bool // the client was the last to send
+}
 
 func (l *link) close() {
 	l.client.Close()
@@ -28,6 +32,8 @@ func (l *link) close() {
 
 // connect passes a connection on to the server, unless l was closed in the meantime.
 func (r *Relay) connect(l net.Listener, client net.Conn) {
+	o, _ := r.now()
+	time.Sleep(o.dial)
 	server, err := net.Dial("tcp", r.upstream)
 	for end := time.Now().Add(patience); err != nil && r.awaits.Load() && time.Now().Before(end); server, err = net.Dial("tcp", r.upstream) {
 		time.Sleep(10 * time.Millisecond)
@@ -36,7 +42,7 @@ func (r *Relay) connect(l net.Listener, client net.Conn) {
 		client.Close()
 		return
 	}
-	c := &link{client, server}
+	c := &link{client: client, server: server}
 	r.mu.Lock()
 	current := r.listener == l
 	if current {
@@ -48,8 +54,8 @@ func (r *Relay) connect(l net.Listener, client net.Conn) {
 		return
 	}
 	var ways sync.WaitGroup
-	ways.Go(func() { r.pass(Requests, server, client) })
-	ways.Go(func() { r.pass(Replies, client, server) })
+	ways.Go(func() { r.pass(c, Requests, server, client) })
+	ways.Go(func() { r.pass(c, Replies, client, server) })
 	ways.Wait()
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -72,7 +78,7 @@ type chunk struct {
 
 // pass delivers what comes from one side to the other, and then the end of the connection.
 // It reads on while it holds data, as the buffers of a network would.
-func (r *Relay) pass(way Way, to, from net.Conn) {
+func (r *Relay) pass(l *link, way Way, to, from net.Conn) {
 	chunks := make(chan chunk, 1024)
 	go func() {
 		defer close(chunks)
@@ -80,6 +86,9 @@ func (r *Relay) pass(way Way, to, from net.Conn) {
 		for {
 			n, err := from.Read(buffer)
 			if n > 0 {
+				if !l.asked.Swap(way == Requests) && way == Requests {
+					r.requests.Add(1)
+				}
 				chunks <- chunk{bytes.Clone(buffer[:n]), time.Now()}
 			}
 			if err != nil {

@@ -20,7 +20,8 @@ import (
 type Relay struct {
 	t              testing.TB
 	addr, upstream string
-	awaits         atomic.Bool // see AwaitServer
+	awaits         atomic.Bool  // see AwaitServer
+	requests       atomic.Int64 // see Requests
 
 	mu       sync.Mutex
 	listener net.Listener // nil while the relay refuses
@@ -34,6 +35,7 @@ type order struct {
 	given time.Time
 	hole  bool             // it is lost
 	delay [2]time.Duration // on each Way
+	dial  time.Duration    // that a new connection takes
 	rate  int              // kilobytes in a second, each way; 0 means no limit
 }
 
@@ -70,6 +72,14 @@ func (r *Relay) Hole() { r.give(order{hole: true}) }
 
 // Delay delays data by d on each way.
 func (r *Relay) Delay(d time.Duration) { r.give(order{delay: [2]time.Duration{d, d}}) }
+
+// Distance imitates a network with this round-trip time. A new connection also costs a round trip, as in TCP.
+func (r *Relay) Distance(roundTrip time.Duration) {
+	r.give(order{delay: [2]time.Duration{roundTrip / 2, roundTrip / 2}, dial: roundTrip})
+}
+
+// Requests returns how often a client has begun to send. What it sends before the next reply counts as one request.
+func (r *Relay) Requests() int64 { return r.requests.Load() }
 
 // Slow lets that many kilobytes through in a second, each way.
 func (r *Relay) Slow(rate int) { r.give(order{rate: rate}) }

@@ -176,3 +176,19 @@ func TestDelayAndSlow(t *testing.T) {
 		}
 	}
 }
+
+func TestDistanceAndRequests(t *testing.T) {
+	const roundTrip = 20 * time.Millisecond
+	addr, _ := echo(t)
+	r := relay.New(t, addr)
+	r.Distance(roundTrip)
+	began := time.Now()
+	c := dial(t, r.Addr())
+	for _, text := range []string{"one", "two"} {
+		say(t, c, text)
+		hear(t, c, text)
+	}
+	if took := time.Since(began); took < 3*roundTrip || r.Requests() != 2 {
+		t.Errorf("a connection with 2 requests took %v, and %d were counted", took, r.Requests())
+	}
+}
