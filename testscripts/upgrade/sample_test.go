@@ -1,0 +1,139 @@
+package upgrade
+
+import (
+	"encoding/json"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dlock/dlock/internal/boottime"
+)
+
+// sample is all that a release has stored in a service, and what that release said about it.
+type sample struct {
+	Began   time.Time     `json:"began"`
+	Took    time.Duration `json:"took"`
+	Uptime  time.Duration `json:"uptime,omitempty"` // at Began, if stored times count from the boot
+	Checks  []string      `json:"checks"`           // of dlock doctor
+	Fence   uint64        `json:"fence"`            // the last fencing token of the lock "finished"
+	Locks   []lock        `json:"locks"`
+	Entries []entry       `json:"entries"`
+}
+
+// entry is a file, key, node, object or SQL statement.
+type entry struct {
+	Server int      `json:"server,omitempty"`
+	Kind   string   `json:"kind,omitempty"`
+	Key    string   `json:"key,omitempty"`
+	Value  string   `json:"value,omitempty"`
+	Items  []string `json:"items,omitempty"`
+	Flags  uint64   `json:"flags,omitempty"`
+	Lease  string   `json:"lease,omitempty"` // the session or lease that it belongs to
+	TTL    int64    `json:"ttl_ms,omitempty"`
+}
+
+const (
+	sampleTTL = 10 * time.Minute
+
+	// sampleBoot replaces the boot ID in samples, so that their processes always belong to another machine.
+	sampleBoot = "00000000-0000-4000-8000-00000000b007"
+)
+
+var modes = map[string]string{"exclusive": "-x", "shared": "-s", "slots": "--slots=2"}
+
+// recordSample lets a release store a lock of each kind that it has.
+func recordSample(t *testing.T, s service, r release, path string) {
+	server := s.start(t)
+	old := host{t, r.program(t), server.create(t, r.number)}
+	v := sample{Began: time.Now().UTC()}
+	if s.name == "file" {
+		v.Uptime = time.Duration(boottime.Now())
+	}
+	ttl, reason := "--ttl="+sampleTTL.String(), `--reason=Größe "1"`
+	names := []string{"finished", "failed"}
+	v.Fence = old.fence("finished")
+	old.want(3, "run", "failed", "-c", "exit 3")
+	for _, flag := range []string{"once-per", "min-hold"} {
+		if old.accepts("run", "--"+flag, sampleTTL.String(), reason, flag, "true") {
+			names = append(names, flag)
+		}
+	}
+	for mode, flag := range modes {
+		if old.accepts("acquire", ttl, reason, flag, "detached/"+mode) {
+			old.start(mode, ttl, reason, flag).running()
+			names = append(names, mode, "detached/"+mode)
+		}
+	}
+	if slices.Contains(names, "slots") {
+		old.start("slots", ttl, modes["slots"]).running()
+		old.start("exclusive", ttl, "--reason=waiter") // a release that has slots also has a queue
+		old.awaitWaiters("exclusive", 1)
+	}
+	slices.Sort(names)
+	v.Locks, v.Entries = old.inspect(names...), server.dump(t, r.number)
+	v.Took = time.Since(v.Began)
+	v.Checks = old.checks()
+	v.rewrite(t, strings.NewReplacer(boottime.BootID(), sampleBoot).Replace)
+	writeFile(t, path, v.format(t))
+}
+
+// format returns JSON with one line for each lock and each entry.
+func (s *sample) format(t *testing.T) string {
+	first := regexp.MustCompile(`([\[,])(\{"(?:name|server|kind|key|value)"|"(?:checks|locks|entries)")`)
+	return first.ReplaceAllString(toJSON(t, s), "$1\n$2") + "\n"
+}
+
+// loadSample reads a sample, and moves its times as if it had been recorded just now. Otherwise its leases would
+// have ended. Fencing tokens that began as a time move along.
+func loadSample(t *testing.T, path string) *sample {
+	s := &sample{}
+	check(t, json.Unmarshal([]byte(readFile(t, path)), s))
+	began, uptime, took := s.Began, s.Uptime, s.Took
+	age := time.Since(began.Add(took)).Truncate(time.Second)
+	s.rewrite(t, func(text string) string {
+		const longest = 40 * 24 * time.Hour // Redis keeps free locks for a month
+		from := time.Duration(began.Add(-time.Minute).UnixNano())
+		text = shiftNumbers(text, from, from+longest, age, time.Millisecond, time.Microsecond)
+		if uptime != 0 {
+			booted, longer := time.Duration(began.UnixNano())-uptime, time.Duration(boottime.Now())-uptime-took
+			text = shiftNumbers(text, uptime, uptime+took+sampleTTL, longer, time.Microsecond)
+			text = shiftNumbers(text, booted-time.Second, booted+time.Second, age-longer, time.Microsecond)
+		}
+		return regexp.MustCompile(`\b2\d{3}-\d\d-\d\d[T ]\d\d:\d\d:\d\d`).ReplaceAllStringFunc(text, func(date string) string {
+			layout := time.DateOnly + date[10:11] + time.TimeOnly
+			at, err := time.Parse(layout, date)
+			check(t, err)
+			return at.Add(age).Format(layout)
+		})
+	})
+	return s
+}
+
+// shiftNumbers adds by to each number that lies between from and to in one of the units.
+func shiftNumbers(text string, from, to, by time.Duration, units ...time.Duration) string {
+	return regexp.MustCompile(`\b\d{9,}\b`).ReplaceAllStringFunc(text, func(digits string) string {
+		n, _ := strconv.ParseInt(digits, 10, 64) // a number that is too large matches no unit
+		for _, unit := range units {
+			if int64(from/unit) <= n && n <= int64(to/unit) {
+				return strconv.FormatInt(n+int64(by/unit), 10)
+			}
+		}
+		return digits
+	})
+}
+
+// rewrite edits the sample as JSON text, so that the stored data and the expected values change alike.
+func (s *sample) rewrite(t *testing.T, edit func(string) string) {
+	text := edit(toJSON(t, s))
+	*s = sample{}
+	check(t, json.Unmarshal([]byte(text), s))
+}
+
+func toJSON(t *testing.T, v any) string {
+	text, err := json.Marshal(v)
+	check(t, err)
+	return string(text)
+}

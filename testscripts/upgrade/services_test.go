@@ -1,0 +1,56 @@
+package upgrade
+
+import "testing"
+
+// store is a running lock service, whose data the tests read and write without dlock. It has numbered places,
+// such as databases or prefixes.
+type store interface {
+	// create returns the URL of a new, empty place.
+	create(t *testing.T, place int) string
+	dump(t *testing.T, place int) []entry
+	restore(t *testing.T, place int, s *sample)
+}
+
+type service struct {
+	name  string
+	start func(*testing.T) store
+	since int // number of the first release that has it
+
+	noQueue     bool // waiters are not served in order
+	liveWaiters bool // a waiter is a running statement, which cannot be stored
+	liveHolders bool // a holder is an open transaction, so there is no sample
+	revisions   bool // fencing tokens are the server's revision numbers, which change in a restore
+}
+
+var services = []service{
+	{name: "file", start: startFiles, since: 1},
+	{name: "redis", start: startRedis("redis", 1), since: 1},
+	{name: "redlock", start: startRedis("redlock", 3), since: 1, noQueue: true},
+	{name: "tair", start: startTair, since: 1, noQueue: true},
+	{name: "zookeeper", start: startZooKeeper, since: 1, revisions: true},
+	{name: "consul", start: startConsul, since: 1, revisions: true},
+	{name: "mysql", start: startMySQL("table"), since: 1, liveWaiters: true},
+	{name: "mysql-pessimistic", start: startMySQL("pessimistic"), since: 1, liveHolders: true},
+	{name: "postgres", start: startPostgres, since: 2},
+	{name: "etcd", start: startEtcd, since: 2, revisions: true},
+	{name: "s3", start: startS3, since: 2},
+}
+
+// TestServices opens the samples of each release, and runs today's dlock beside the latest release.
+func TestServices(t *testing.T) {
+	t.Parallel()
+	for _, s := range services {
+		t.Run(s.name, func(t *testing.T) {
+			t.Parallel()
+			server, list := s.start(t), releases(t)
+			for _, r := range list[s.since-1:] {
+				if !s.liveHolders {
+					t.Run("sample-"+r.String(), func(t *testing.T) { testSample(t, s, server, r) })
+				}
+				if r.latest || *all {
+					t.Run("beside-"+r.String(), func(t *testing.T) { testBeside(t, s, server.create(t, len(list)+r.number), r) })
+				}
+			}
+		})
+	}
+}
