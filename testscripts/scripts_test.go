@@ -192,6 +192,7 @@ func runScripts(t *testing.T, files []string, url place, lease bool) {
 		RequireUniqueNames:  true,
 		Setup: func(env *testscript.Env) error {
 			env.Setenv("DLOCK_BACKEND", url(env.WorkDir, int(started.Add(1))))
+			env.Setenv("AWS_EC2_METADATA_DISABLED", "true") // tests talk only to their own servers
 			env.Defer(func() { os.RemoveAll(env.WorkDir) }) // after the processes of the script
 			env.Values[backgroundKey{}] = &background{env: env.Vars, processes: map[string]*process{}}
 			return nil

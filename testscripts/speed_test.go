@@ -1,165 +1,150 @@
 package testscripts
 
 import (
-	"bufio"
+	"flag"
 	"fmt"
-	"io"
-	"os"
-	"os/exec"
+	"math/rand/v2"
 	"path/filepath"
-	"slices"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/dlock/dlock/backend/backendtest"
+	"github.com/redis/go-redis/v9"
+
+	"github.com/dlock/dlock/backend/backendtest/consultest"
 	"github.com/dlock/dlock/backend/backendtest/redistest"
+	"github.com/dlock/dlock/backend/backendtest/relay"
 )
 
-// The benchmarks in this file run dlock and another program in turns, and report the ratio of their median times. The
-// times themselves depend too much on the machine. "make speed" runs them.
+var speedRounds = flag.Int("rounds", 7, "hand-overs per figure of BenchmarkSpeed with a delay; three times as many without")
 
-// wrapper is the command line of a program that runs a command under a lock.
-type wrapper []string
+// distance is the round-trip time from a CI runner to a server.
+const distance = 20 * time.Millisecond
 
-func (w wrapper) command(args ...string) *exec.Cmd {
-	return exec.Command(w[0], slices.Concat(w[1:], args)...)
-}
-
-func flockWrapper(b *testing.B) wrapper { return wrapper{"flock", filepath.Join(b.TempDir(), "lock")} }
-
-// installed returns a copy of a program. The file that the linker wrote starts more slowly than an installed one.
-func installed(b *testing.B, program string) string {
-	path := filepath.Join(b.TempDir(), filepath.Base(program))
-	if out, err := exec.Command("cp", program, path).CombinedOutput(); err != nil {
-		b.Fatalf("%v: %s", err, out)
-	}
-	return path
-}
-
-// compare measures dlock and its peer in turns.
-func compare(b *testing.B, dlock, peer func() []time.Duration) {
-	var ours, theirs []time.Duration
-	for b.Loop() {
-		ours, theirs = append(ours, dlock()...), append(theirs, peer()...)
-	}
-	median := func(list []time.Duration) float64 {
-		slices.Sort(list)
-		return list[len(list)/2].Seconds() * 1000
-	}
-	b.ReportMetric(0, "ns/op")
-	b.ReportMetric(median(ours), "dlock-ms")
-	b.ReportMetric(median(theirs), "peer-ms")
-	b.ReportMetric(median(ours)/median(theirs), "times")
-}
-
-// BenchmarkStart runs true under a free lock.
-func BenchmarkStart(b *testing.B) {
-	dlock := installed(b, filepath.Join(binDir, "dlock"))
-	for _, service := range backends {
-		b.Run(service.name+"/flock", func(b *testing.B) {
-			url := service.start(b)(b.TempDir(), 1)
-			compare(b, runTrue(b, wrapper{dlock, "run", "-b", url, "x"}), runTrue(b, flockWrapper(b)))
-		})
-	}
-	b.Run("redis/redislock", func(b *testing.B) {
+// rivals are the tools that a user of each service would take instead of dlock.
+var rivals = map[string]struct {
+	name    string
+	wrapper func(b *testing.B, addr string) wrapper
+}{
+	"file": {"flock", func(b *testing.B, _ string) wrapper { return flockWrapper(b) }},
+	"redis": {"redislock", func(b *testing.B, addr string) wrapper {
 		peer, err := buildPeers()
 		if err != nil {
 			b.Fatal(err)
 		}
-		server := redistest.Start(b)
-		compare(b, runTrue(b, wrapper{dlock, "run", "-b", server.URL(), "x"}),
-			runTrue(b, wrapper{installed(b, peer), "redislock", server.Addr(), "y", "run"}))
-	})
+		return wrapper{installed(b, peer), "redislock", addr, "rival", "run"}
+	}},
+	"consul": {"consul lock", func(b *testing.B, addr string) wrapper {
+		return wrapper{consultest.Program(b), "lock", "-http-addr", addr, "-shell=false", "rival"}
+	}},
+	"etcd": {"etcdctl lock", func(_ *testing.B, addr string) wrapper {
+		return wrapper{"etcdctl", "--endpoints", addr, "lock", "rival", "--"}
+	}},
+	"zookeeper": {"kazoo", func(_ *testing.B, addr string) wrapper {
+		return wrapper{"peers/zk/zkpeer.py", addr, "/rival", "run"}
+	}},
 }
 
-func runTrue(b *testing.B, w wrapper) func() []time.Duration {
-	return func() []time.Duration {
-		c := w.command("true")
-		c.Stderr = os.Stderr
-		began := time.Now()
-		if err := c.Run(); err != nil {
-			b.Fatal(err)
-		}
-		return []time.Duration{time.Since(began)}
-	}
-}
-
-// BenchmarkHandOver measures the time from the end of a command to the start of the next one.
-func BenchmarkHandOver(b *testing.B) {
-	dlock := installed(b, filepath.Join(binDir, "dlock"))
+// BenchmarkSpeed runs dlock and each service's own tool in turns, and prints the table of docs/measurements.md.
+// "make speed" runs it.
+func BenchmarkSpeed(b *testing.B) {
+	dlock, roundTrip := installed(b, filepath.Join(binDir, "dlock")), relayedRoundTrip(b)
+	var table strings.Builder
 	for _, service := range backends {
-		for _, waiters := range []int{10, 300} {
-			b.Run(fmt.Sprintf("%s/waiters=%d", service.name, waiters), func(b *testing.B) {
-				empty, rounds := service.start(b), 0
-				compare(b, func() []time.Duration {
-					rounds++
-					return handOvers(b, wrapper{dlock, "run", "-v", "-b", empty(b.TempDir(), rounds), "x"}, waiters)
-				}, func() []time.Duration { return handOvers(b, flockWrapper(b), waiters) })
-			})
-		}
-	}
-}
-
-// handOvers lets processes wait for a lock, and measures the first ten hand-overs.
-func handOvers(b *testing.B, w wrapper, waiters int) (took []time.Duration) {
-	// Each command prints the microseconds at which it starts and ends. The first one waits for the end of its input.
-	const section = `echo ${EPOCHREALTIME/[.,]}; read; sleep 0.2; echo ${EPOCHREALTIME/[.,]}`
-	dir := b.TempDir()
-	times, err := os.Create(filepath.Join(dir, "times"))
-	if err != nil {
-		b.Fatal(err)
-	}
-	defer times.Close()
-	var input io.Closer
-	for i := range 1 + waiters {
-		c := w.command("bash", "-c", section)
-		c.Stdout = times
-		messages, err := c.StderrPipe()
-		if i == 0 && err == nil {
-			input, err = c.StdinPipe()
-		}
-		if err == nil {
-			err = c.Start()
-		}
-		if err != nil {
-			b.Fatal(err)
-		}
-		defer func() { _, _ = c.Process.Kill(), c.Wait() }()
-		if i == 0 {
-			awaitTimes(b, times.Name(), 1)
-		} else if w[0] != "flock" { // flock says nothing, and needs much less time than the first command
-			for lines := bufio.NewScanner(messages); !strings.Contains(lines.Text(), "waiting"); {
-				if !lines.Scan() {
-					b.Fatalf("waiter %d has ended", i)
+		b.Run(service.name, func(b *testing.B) {
+			url := service.start(b)(b.TempDir(), 1)
+			near := measureInTurns(b, competitors(b, service.name, dlock, url), 3**speedRounds)
+			var far []competitor
+			if farURL, relays := throughRelays(b, url); len(relays) > 0 {
+				for _, r := range relays {
+					r.Distance(distance)
 				}
+				far = measureInTurns(b, competitors(b, service.name, dlock, farURL), *speedRounds)
 			}
-		}
+			for i, n := range near {
+				fmt.Fprintf(&table, "| %s | %s | %.1f | %.1f |", service.name, n.name, median(n.run), median(n.handOver))
+				if far == nil {
+					table.WriteString(" | | | | |\n")
+					continue
+				}
+				// Only sequential round trips make a step slower when the server is further away.
+				trips := func(far, near []time.Duration) float64 { return max(0, median(far)-median(near)) / roundTrip }
+				f := far[i]
+				fmt.Fprintf(&table, " %.0f | %.0f | %.0f | %.0f | %.0f |\n", median(f.run), median(f.handOver),
+					trips(f.take, n.take), trips(f.handOver, n.handOver), trips(f.release, n.release))
+			}
+			b.ReportMetric(0, "ns/op")
+		})
 	}
-	input.Close()
-	const measured = 10
-	time.Sleep(measured * 220 * time.Millisecond) // polling would disturb the hand-overs
-	at := awaitTimes(b, times.Name(), 2*measured+2)
-	for i := range measured {
-		took = append(took, at[2*i+2]-at[2*i+1])
-	}
-	return took
+	fmt.Printf("\n| service | program | run, ms | hand-over, ms | run at %[1]d ms | hand-over at %[1]d ms | trips: take | hand over | release |\n"+
+		"| --- | --- | --: | --: | --: | --: | --: | --: | --: |\n%s\n", distance.Milliseconds(), &table)
 }
 
-// awaitTimes waits until a file contains n times in microseconds, and returns them.
-func awaitTimes(b *testing.B, file string, n int) (list []time.Duration) {
-	var words []string
-	backendtest.Eventually(b, "the commands have run", func() bool {
-		text, _ := os.ReadFile(file)
-		words = strings.Fields(string(text))
-		return len(words) >= n
-	})
-	for _, word := range words {
-		d, err := time.ParseDuration(word + "us")
-		if err != nil {
-			b.Fatal(err)
-		}
-		list = append(list, d)
+// competitor is a program with its measured times.
+type competitor struct {
+	name string
+	wrapper
+	run, take, handOver, release []time.Duration
+}
+
+func competitors(b *testing.B, service, dlock, url string) []competitor {
+	list := []competitor{{name: "dlock run", wrapper: wrapper{dlock, "run", "-b", url, "x", "--"}}}
+	if service == "file" {
+		list = append(list, competitor{name: "dlock flock", wrapper: append(wrapper{dlock}, flockWrapper(b)...)})
+	}
+	if rival, ok := rivals[service]; ok {
+		list = append(list, competitor{name: rival.name, wrapper: rival.wrapper(b, serverAddress.FindString(url))})
 	}
 	return list
+}
+
+// measureInTurns alternates between the programs, so that noise hits them alike.
+func measureInTurns(b *testing.B, list []competitor, rounds int) []competitor {
+	for _, c := range list {
+		c.timeRun(b) // creates tables and loads scripts
+	}
+	for range 2 * rounds {
+		for i, c := range list {
+			list[i].run = append(c.run, c.timeRun(b))
+		}
+	}
+	for range rounds {
+		extra := rand.N(100 * time.Millisecond) // a waiter that polls must not always be lucky, or always unlucky
+		for i, c := range list {
+			take, handOver, release := c.timeHandOver(b, extra)
+			list[i].take, list[i].handOver, list[i].release = append(c.take, take), append(c.handOver, handOver), append(c.release, release)
+		}
+	}
+	return list
+}
+
+var serverAddress = regexp.MustCompile(`127\.0\.0\.1:\d+`)
+
+// throughRelays returns a URL that reaches each server of url through a relay.
+func throughRelays(b *testing.B, url string) (string, []*relay.Relay) {
+	var relays []*relay.Relay
+	url = serverAddress.ReplaceAllStringFunc(url, func(addr string) string {
+		r := relay.New(b, addr)
+		relays = append(relays, r)
+		return r.Addr()
+	})
+	return url, relays
+}
+
+// relayedRoundTrip returns the milliseconds that a round trip through a relay really takes. Timers fire late.
+func relayedRoundTrip(b *testing.B) float64 {
+	r := relay.New(b, redistest.Start(b).Addr())
+	r.Distance(distance)
+	client := redis.NewClient(&redis.Options{Addr: r.Addr()})
+	defer client.Close()
+	var took []time.Duration
+	for range 21 {
+		began := time.Now()
+		if err := client.Ping(b.Context()).Err(); err != nil {
+			b.Fatal(err)
+		}
+		took = append(took, time.Since(began))
+	}
+	return median(took)
 }

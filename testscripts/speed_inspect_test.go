@@ -1,0 +1,89 @@
+package testscripts
+
+import (
+	"bytes"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/backend/backendtest"
+	"github.com/dlock/dlock/backend/services"
+)
+
+var inspectedNames = flag.Int("names", 10000, "number of locks in BenchmarkInspect")
+
+// BenchmarkInspect lists many locks for Prometheus, and prints a table of docs/measurements.md.
+// "make speed-inspect" runs it.
+func BenchmarkInspect(b *testing.B) {
+	var table strings.Builder
+	for _, service := range backends {
+		if service.name == "pgbouncer" { // it gets the same statements as PostgreSQL
+			continue
+		}
+		b.Run(service.name, func(b *testing.B) {
+			url := service.start(b)(b.TempDir(), 1)
+			leaveLastRuns(b, url, *inspectedNames)
+			seconds, kibibytes := timeInspect(b, url)
+			counted, relays := throughRelays(b, url)
+			var requests int64
+			if len(relays) > 0 {
+				timeInspect(b, counted)
+				requests = relays[0].Requests()
+			}
+			fmt.Fprintf(&table, "| %s | %d | %.1f | %d | %.0f |\n", service.name, *inspectedNames, seconds, requests, kibibytes*1024/1e6)
+			b.ReportMetric(0, "ns/op")
+		})
+	}
+	fmt.Printf("\n| service | names | time, s | requests per server | memory, MB |\n| --- | --: | --: | --: | --: |\n%s\n", &table)
+}
+
+// leaveLastRuns stores a finished run for each of n names.
+func leaveLastRuns(b *testing.B, url string, n int) {
+	const clients = 16
+	var all sync.WaitGroup
+	defer all.Wait()
+	for first := range clients {
+		client, err := services.Find(url)(url, backend.Settings{Namespace: "many", NamespaceSet: true})
+		if err != nil {
+			b.Fatal(err)
+		}
+		all.Go(func() {
+			defer client.Close()
+			for i := first; i < n && !b.Failed(); i += clients {
+				h, err := client.Acquire(b.Context(), backendtest.Request(fmt.Sprint("job-", i), backendtest.Exclusive))
+				if err == nil {
+					err = h.Release(b.Context(), &backend.Result{Took: time.Second})
+				}
+				if err != nil {
+					b.Error(err)
+				}
+			}
+		})
+	}
+}
+
+// timeInspect asks time(1), since the peak memory of a direct child includes that of this process.
+func timeInspect(b *testing.B, url string) (seconds, kibibytes float64) {
+	usage := filepath.Join(b.TempDir(), "usage")
+	c := exec.Command("/usr/bin/time", "-f", "%e %M", "-o", usage, "dlock", "inspect", "-b", url, "--namespace=many", "--format=prometheus")
+	c.Stderr = os.Stderr
+	out, err := c.Output()
+	if n := bytes.Count(out, []byte("\ndlock_lock_last_run_exit_code{")); err != nil || n != *inspectedNames {
+		b.Fatalf("inspect lists %d of %d last runs: %v", n, *inspectedNames, err)
+	}
+	text, err := os.ReadFile(usage)
+	if err == nil {
+		_, err = fmt.Sscan(string(text), &seconds, &kibibytes)
+	}
+	if err != nil {
+		b.Fatal(err)
+	}
+	return seconds, kibibytes
+}
