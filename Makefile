@@ -1,31 +1,42 @@
-# make build   the binary, ./dlock; VERSION names a release
-# make check   the tests that need nothing but Go, for every save
-# make test    the tests with real lock servers; installs what is missing
-# make test-kubernetes   the tests with a Kubernetes API server, which takes 16 minutes of processor time to build once
-# make full    also the tests that need many other programs, with the race detector and long repetitions
-# make torture   processes that compete under faults, for DURATION, over all services or BACKEND, from SEED
-# make faults    kills FAULTS dlocks, and lets the server hang as often, for PARALLEL services at a time; prints a table
-# make long-run   one command for each service under a lock for DURATION, with restarts of the servers
-# make lint    go vet and staticcheck; for the other systems go vet and a build
-# make fuzz    each fuzz test for FUZZTIME; what it learns stays in Go's cache
-# make package   Debian, RPM and Alpine packages for this machine, of VERSION, in dist/
-# make snapshot   all that a release would publish, in dist/, with goreleaser, whose build takes long
-# make speed   compares dlock with flock(1) and redislock, on all services or BACKEND, with a queue of WAITERS (10 or 300)
+# make build            the binary, ./dlock; its version names the commit, or VERSION
+# make package          Debian, RPM and Alpine packages for this machine, in dist/
+# make snapshot         all that a release would publish, in dist/, with goreleaser, whose build takes long
+# make check            the tests that need nothing but Go, for every save
+# make test             the tests with real lock servers; installs the Debian packages that are missing
+# make lint             go vet and staticcheck, builds for the other systems, and the Go API against each release
+# make test-kubernetes  the tests with a Kubernetes API server; needs micromamba
+# make test-upgrade     today's dlock beside every release, on all services or BACKEND; needs the git history and micromamba
+# make test-versions    the conformance suite on all servers of tools/servers.txt, or on SERVERS; needs micromamba
+# make full             also the tests that need many other programs, with the race detector and long repetitions
+# make torture          processes that compete under faults, for DURATION, over all services or BACKEND, from SEED
+# make faults           kills FAULTS dlocks, and lets the server hang as often, for PARALLEL services at a time
+# make long-run         one command for each service under a lock for DURATION, with restarts of the servers
+# make fuzz             each fuzz test for FUZZTIME; what it learns stays in Go's cache
+# make speed            dlock beside each service's own tool, on all services or BACKEND, with ROUNDS hand-overs
+# make speed-queue      the hand-over in a queue of WAITERS (10 or 300), beside flock(1)
+# make speed-inspect    time, requests and memory of dlock inspect for NAMES locks
+# make record-release   stores samples and the interface of a commit that is new in testscripts/upgrade/releases.txt
 
 FUZZTIME ?= 30s
 DURATION ?= 10m
 FAULTS ?= 1000
 PARALLEL ?= 1
 WAITERS ?= 10
-VERSION ?= 0.0.0-dev
+ROUNDS ?= 7
+NAMES ?= 10000
+VERSION = $(shell ./tools/version)
 
 # As it is released. Only the race detector needs C.
 export CGO_ENABLED = 0
 
-.PHONY: build check test test-kubernetes full torture faults long-run lint fuzz speed consul tests package snapshot
+# With the same flags, tests and builds share their compiled packages.
+export GOFLAGS := -trimpath $(GOFLAGS)
+
+.PHONY: build package snapshot check test tests consul lint test-kubernetes test-upgrade test-versions record-release
+.PHONY: full torture faults long-run fuzz speed speed-queue speed-inspect
 
 build:
-	go build -trimpath -ldflags='-s -w$(if $(filter command,$(origin VERSION)), -X github.com/dlock/dlock/cmd.release=$(VERSION))' -o dlock .
+	go build -ldflags='-s -w -X github.com/dlock/dlock/cmd.release=$(VERSION)' -o dlock .
 
 package:
 	./tools/package dist $(VERSION)
@@ -38,7 +49,7 @@ snapshot:
 	$(GORELEASER) release --snapshot --clean --skip=sbom,docker
 
 # Tests in these directories start lock servers, or run dlock as a user would.
-WITH_SERVERS = /(backendtest/.*|consul|etcd|mysql|postgres|redis|redlock|s3|tair|zookeeper|testscripts)$$
+WITH_SERVERS = /(backendtest/.*|consul|etcd|mysql|postgres|redis|redlock|s3|tair|zookeeper|testscripts|upgrade)$$
 
 # These tests make namespaces, which a container may not. "make test" runs them.
 WITH_NAMESPACES = ^(TestWithoutListOfProcesses|TestForegroundWithoutProc|TestAsPID1)$$
@@ -46,7 +57,8 @@ WITH_NAMESPACES = ^(TestWithoutListOfProcesses|TestForegroundWithoutProc|TestAsP
 check:
 	go test -skip '$(WITH_NAMESPACES)' $$(go list ./... | grep -vE '$(WITH_SERVERS)')
 
-TESTFLAGS = -p 3 -parallel 8 -timeout 40m
+# "make lint" runs go vet.
+TESTFLAGS = -vet=off -p 3 -parallel 8 -timeout 40m
 
 # Consul takes minutes to build, but only once. The packages that need it run last, the longest first.
 test:
@@ -54,52 +66,85 @@ test:
 	$(MAKE) -j2 consul tests
 
 consul:
-	nice go test -timeout 40m ./backend/backendtest/consultest
+	nice go test -vet=off -timeout 40m ./backend/backendtest/consultest
 
-LAST = ./testscripts ./backend/consul ./backend/backendtest/torture
+LAST = ./testscripts ./backend/consul ./backend/backendtest/torture ./testscripts/upgrade
 
 tests:
-	go test $(TESTFLAGS) $$(go list ./... | grep -vE '/(torture|testscripts|consul)$$') $(LAST)
+	go test $(TESTFLAGS) $$(go list ./... | grep -vE '/(torture|testscripts|consul|upgrade)$$') $(LAST)
+
+KUBERNETES = ./tools/with-server kubernetes-1.34
+IF_KUBERNETES = $(if $(filter kubernetes,$(BACKEND)),$(KUBERNETES))
+
+# A pattern for the subtests that BACKEND names.
+SERVICES = $(if $(BACKEND),^($(shell echo $(BACKEND) | tr ' ' '|'))$$)
 
 test-kubernetes:
 	./tools/install-deps test
-	nice go test -tags kubernetes -timeout 60m ./backend/backendtest/k8stest
-	go test -tags kubernetes $(TESTFLAGS) ./backend/kubernetes
-	go test -tags kubernetes $(TESTFLAGS) -run Kubernetes ./testscripts
-	TORTURE_BACKEND=kubernetes TORTURE_DURATION=1m go test -tags kubernetes -count=1 -run TestTorture ./backend/backendtest/torture
+	$(KUBERNETES) go test -tags kubernetes $(TESTFLAGS) ./backend/kubernetes
+	$(KUBERNETES) go test -tags kubernetes $(TESTFLAGS) -run 'Kubernetes|TestServices/kubernetes' ./testscripts/...
+	TORTURE_BACKEND=kubernetes TORTURE_DURATION=1m \
+		$(KUBERNETES) go test -tags kubernetes $(TESTFLAGS) -count=1 -run TestTorture ./backend/backendtest/torture
+
+test-upgrade:
+	./tools/install-deps test
+	$(if $(BACKEND),$(IF_KUBERNETES),$(KUBERNETES)) \
+		go test -tags kubernetes $(TESTFLAGS) -count=1 -run '/$(SERVICES)' ./testscripts/upgrade -all
+
+record-release:
+	./tools/install-deps test
+	$(KUBERNETES) go test -tags kubernetes $(TESTFLAGS) -count=1 -run '//sample' ./testscripts/upgrade -record
+	./tools/check-api
+
+test-versions:
+	./tools/install-deps test
+	./tools/test-versions $(SERVERS)
+
+# Most tests wait for leases, so more of them run at once than there are CPUs.
+FULLFLAGS = -vet=off -tags full -count=1 -parallel 4 -timeout 120m
 
 full: consul test-kubernetes
 	./tools/install-deps full
-	CGO_ENABLED=1 DLOCK_FULL=1 go test -tags full -race -count=1 -timeout 120m ./...
-	DLOCK_FULL=1 go test -tags full -count=1 -timeout 120m ./testscripts
+	CGO_ENABLED=1 DLOCK_FULL=1 go test $(FULLFLAGS) -race ./...
+	DLOCK_FULL=1 go test $(FULLFLAGS) ./testscripts
 
 torture: consul
 	./tools/install-deps test
 	DLOCK_FULL=1 TORTURE_DURATION=$(DURATION) TORTURE_SEED=$(SEED) TORTURE_BACKEND='$(BACKEND)' \
-		go test $(if $(filter kubernetes,$(BACKEND)),-tags kubernetes) -count=1 -timeout 24h -v ./backend/backendtest/torture
+		$(IF_KUBERNETES) go test $(if $(filter kubernetes,$(BACKEND)),-tags kubernetes) -count=1 -timeout 24h -v ./backend/backendtest/torture
 
 faults: consul
 	./tools/install-deps test
-	FAULTS=$(FAULTS) TORTURE_BACKEND='$(BACKEND)' go test -tags full,$(filter kubernetes,$(BACKEND)) -run TestFaultTable -count=1 -parallel $(PARALLEL) -timeout 24h -v ./backend/backendtest/torture
+	FAULTS=$(FAULTS) TORTURE_BACKEND='$(BACKEND)' $(IF_KUBERNETES) go test -tags full,$(filter kubernetes,$(BACKEND)) -run TestFaultTable -count=1 -parallel $(PARALLEL) -timeout 24h -v ./backend/backendtest/torture
 
 long-run: consul
 	./tools/install-deps test
-	LONG_RUN=$(DURATION) TORTURE_BACKEND='$(BACKEND)' go test -tags full,$(filter kubernetes,$(BACKEND)) -run TestLongRun -count=1 -parallel 20 -timeout 24h -v ./backend/backendtest/torture
+	LONG_RUN=$(DURATION) TORTURE_BACKEND='$(BACKEND)' $(IF_KUBERNETES) go test -tags full,$(filter kubernetes,$(BACKEND)) -run TestLongRun -count=1 -parallel 20 -timeout 24h -v ./backend/backendtest/torture
 
 lint:
 	go vet ./...
-	go vet -tags full,kubernetes ./testscripts ./backend/kubernetes ./backend/backendtest/torture
+	go vet -tags full,kubernetes,versions ./...
 	for os in darwin freebsd; do \
 		GOOS=$$os go vet ./... && GOOS=$$os go build -ldflags='-s -w' -o dist/$$os/dlock . || exit; done
 	go tool -modfile=tools/go.mod staticcheck ./...
+	./tools/check-api
 	go vet -C tools/nfpm .
 	@test -z "$$(gofmt -l .)" || { gofmt -l .; echo 'gofmt would change these files'; exit 1; }
 
 fuzz:
 	./tools/fuzz $(FUZZTIME)
 
-speed: consul
-	./tools/install-deps test
-	go test -run '^$$' -bench 'Start/$(BACKEND)' -benchtime 200x ./testscripts
-	go test -run '^$$' -bench 'HandOver/$(BACKEND)/waiters=$(WAITERS)' -benchtime 5x ./testscripts
-	go test -C testscripts/peers -run '^$$' -bench Uncontended -count 3
+BENCH = go test -vet=off -timeout 2h -run '^$$'
+
+speed:
+	./tools/install-deps speed
+	$(BENCH) -bench 'Speed/$(SERVICES)' -benchtime 1x ./testscripts -rounds $(ROUNDS)
+	$(if $(filter redis,$(or $(BACKEND),redis)),cd testscripts/peers && $(BENCH) -bench Uncontended -count 3)
+
+speed-queue:
+	./tools/install-deps speed
+	$(BENCH) -bench 'Queue/$(SERVICES)/waiters=$(WAITERS)' -benchtime 5x ./testscripts
+
+speed-inspect:
+	./tools/install-deps speed
+	$(BENCH) -bench 'Inspect/$(SERVICES)' -benchtime 1x ./testscripts -names $(NAMES)
