@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/redis/go-redis/v9/logging"
 	"github.com/spf13/cobra"
 
 	"github.com/dlock/dlock/backend"
@@ -36,6 +37,7 @@ type app struct {
 func Main(args []string, stdin io.Reader, stdout, stderr io.Writer) (code int) {
 	// net/http logs answers without a request, which an overloaded Consul agent sends. cron would mail each line.
 	log.SetOutput(io.Discard)
+	logging.Disable() // of the Redis client, whose events all reach dlock as errors
 	return newApp(stdin, stdout, stderr).main(args)
 }
 

@@ -1,0 +1,186 @@
+// Package lock gives Go programs the locks of dlock, on any of its lock services. They exclude dlock run, and
+// dlock inspect shows them. Begin with [Open] and [Do].
+//
+// Go cannot kill a goroutine, so the promise of dlock run does not apply here. The work gets a context that ends before
+// the lease does, and must then stop. A process that is suspended or overloaded may notice that too late. Where this
+// matters, let the protected resource check [Lock.Fence].
+//
+// The package starts no guard process and changes no logger.
+package lock
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"time"
+
+	"github.com/google/uuid"
+
+	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/held"
+	"github.com/dlock/dlock/internal/owner"
+	"github.com/dlock/dlock/internal/schedule"
+)
+
+// Errors for use with [errors.Is]. Package backend has those of the services.
+var (
+	// ErrBusy means that others hold the lock. The error also wraps a [*backend.BusyError], which names them.
+	ErrBusy = errors.New("lock not acquired")
+	// ErrLost means that the lock was revoked, has expired, or could not be renewed in time.
+	ErrLost = errors.New("lock lost")
+	// ErrReleased is the cause of a lock's context after [Lock.Release].
+	ErrReleased = held.ErrReleased
+)
+
+// The defaults of dlock run.
+const (
+	defaultTTL   = 30 * time.Second
+	defaultGrace = 5 * time.Second
+)
+
+// Options describe a lock. The zero value waits for an exclusive lock.
+type Options struct {
+	// Mode is exclusive by default.
+	Mode backend.Mode
+	// TTL is the time after which the lock of a crashed holder is free. The default is 30 seconds.
+	TTL time.Duration
+	// Grace is the time from the end of the context to the end of a lease that cannot be renewed. The default is
+	// 5 seconds, and the limit a third of the TTL.
+	Grace time.Duration
+	// NoWait returns ErrBusy in place of waiting.
+	NoWait bool
+	// Reason tells others why the lock is held.
+	Reason string
+}
+
+func (o Options) request(name string, limits backend.Limits) (backend.Request, error) {
+	req := backend.Request{
+		Name: name, Token: uuid.NewString(), Mode: cmp.Or(o.Mode, backend.Mode{Kind: backend.Exclusive}),
+		TTL: cmp.Or(o.TTL, defaultTTL), Grace: cmp.Or(o.Grace, defaultGrace), NoWait: o.NoWait,
+		Owner: owner.Self(backend.Run, os.Args, o.Reason),
+	}
+	switch {
+	case req.TTL < limits.MinTTL || req.TTL > limits.MaxTTL:
+		return req, fmt.Errorf("%w TTL %v: it must be between %v and %v", backend.ErrInvalid, req.TTL, limits.MinTTL, limits.MaxTTL)
+	case req.Grace < 0:
+		return req, fmt.Errorf("%w grace period %v: it is negative", backend.ErrInvalid, req.Grace)
+	}
+	return req, limits.Check(req)
+}
+
+// Lock is an acquired lock, which renews itself until it is released or lost. Several goroutines may use it at once.
+// A zero or nil Lock behaves like one that was released.
+type Lock struct {
+	held *held.Lock
+	ctx  context.Context
+	end  context.CancelCauseFunc
+}
+
+// Acquire takes the lock, and waits for it until ctx ends. The end of ctx does not release it: the caller must call
+// [Lock.Release], also after a loss. Locks are not reentrant.
+func Acquire(ctx context.Context, b backend.Backend, name string, o Options) (*Lock, error) {
+	if b == nil {
+		return nil, fmt.Errorf("%w lock service: it is nil", backend.ErrInvalid)
+	}
+	req, err := o.request(name, b.Limits())
+	if err = cmp.Or(err, context.Cause(ctx)); err != nil {
+		return nil, err
+	}
+	job, err := schedule.Ask(b, req, nil, schedule.Options{})
+	if err != nil {
+		return nil, err
+	}
+	hold, err := b.Acquire(ctx, req)
+	if _, busy := errors.AsType[*backend.BusyError](err); busy {
+		return nil, fmt.Errorf("%w: %w", ErrBusy, err)
+	} else if err != nil {
+		return nil, err
+	}
+	l := &Lock{}
+	if l.held, err = held.Keep(ctx, hold, held.Options{Grace: req.Grace}); err != nil {
+		return nil, lost(err)
+	}
+	l.ctx, l.end = context.WithCancelCause(context.WithoutCancel(ctx))
+	context.AfterFunc(l.held.Context(), func() { l.end(l.cause()) })
+	_, _ = job.Claim(ctx, l.held.Grant().Last) // without a period, it only saves what dlock run --once-per needs
+	return l, nil
+}
+
+func lost(reason error) error { return fmt.Errorf("%w: %w", ErrLost, reason) }
+
+// cause returns why the renewals have ended.
+func (l *Lock) cause() error {
+	if loss := l.held.Loss(); loss != nil {
+		return lost(loss.Err)
+	}
+	return ErrReleased
+}
+
+func (l *Lock) isZero() bool { return l == nil || l.held == nil }
+
+// Context returns a context that ends when the work must stop. Its [context.Cause] is an ErrLost or ErrReleased. It has
+// the values of the context of Acquire.
+func (l *Lock) Context() context.Context {
+	if l.isZero() {
+		ctx, end := context.WithCancelCause(context.Background())
+		end(ErrReleased)
+		return ctx
+	}
+	return l.ctx
+}
+
+// Fence returns the fencing token, which is higher than those of all earlier holders.
+func (l *Lock) Fence() uint64 {
+	if l.isZero() {
+		return 0
+	}
+	return l.held.Grant().Fence
+}
+
+// Release releases the lock. Call it when the work has stopped. It gives up after about 10 seconds, and the lock then
+// ends with its lease. The end of ctx shortens that time, but does not prevent the release. The error is an ErrLost if
+// the lock was lost before. Calling Release again is harmless.
+func (l *Lock) Release(ctx context.Context) error {
+	if l.isZero() {
+		return nil
+	}
+	return l.release(ctx, nil)
+}
+
+func (l *Lock) release(ctx context.Context, ran *backend.Result) error {
+	loss := l.held.Stop()
+	l.end(l.cause())
+	err := l.held.Release(ctx, ran)
+	if loss != nil || errors.Is(err, backend.ErrLost) {
+		return lost(cmp.Or(loss, err))
+	}
+	return err
+}
+
+// Do calls work under the lock, and releases the lock afterwards, also after a panic. The context of work ends with ctx
+// or with the lock. Do returns the errors of work and of the release, so a lost lock gives an ErrLost even if work
+// returns nil. The service remembers the call as the last run, with exit code 0 or 1.
+func Do(ctx context.Context, b backend.Backend, name string, o Options, work func(context.Context, *Lock) error) (err error) {
+	l, err := Acquire(ctx, b, name, o)
+	if err != nil {
+		return err
+	}
+	exitCode := 1
+	defer func() {
+		if failed := l.release(ctx, &backend.Result{Took: l.held.Age(), ExitCode: exitCode}); failed != nil {
+			err = errors.Join(err, failed)
+		}
+	}()
+	both, cancel := context.WithCancelCause(ctx)
+	defer cancel(ErrReleased)
+	defer context.AfterFunc(l.ctx, func() { cancel(context.Cause(l.ctx)) })()
+	if l.held.Loss() != nil {
+		return nil // the release reports it
+	}
+	if err = work(both, l); err == nil && l.held.Loss() == nil {
+		exitCode = 0
+	}
+	return err
+}

@@ -1,0 +1,131 @@
+package lock
+
+import (
+	"context"
+	"errors"
+	"log"
+	"net/http"
+	"net/http/httptest"
+	"runtime"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/backend/backendtest/memorytest"
+)
+
+func memory() backend.Backend { return new(memorytest.Server).Open("") }
+
+func TestZeroOptionsExclude(t *testing.T) {
+	b := memory()
+	var (
+		all    sync.WaitGroup
+		inside atomic.Int32
+		fence  atomic.Uint64
+	)
+	for range 20 {
+		all.Go(func() {
+			err := Do(t.Context(), b, "j", Options{}, func(_ context.Context, l *Lock) error {
+				defer inside.Add(-1)
+				if n, before := inside.Add(1), fence.Swap(l.Fence()); n != 1 || before >= l.Fence() {
+					t.Errorf("%d holders, fencing token %d after %d", n, l.Fence(), before)
+				}
+				runtime.Gosched()
+				return nil
+			})
+			if err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	all.Wait()
+}
+
+func TestContextEndsBeforeTheLease(t *testing.T) {
+	t.Parallel()
+	var down atomic.Bool
+	b := (&memorytest.Server{Fail: func(bool) error {
+		if down.Load() {
+			return backend.ErrUnavailable
+		}
+		return nil
+	}}).Open("")
+	err := Do(t.Context(), b, "j", Options{TTL: 6 * time.Second}, func(ctx context.Context, _ *Lock) error {
+		down.Store(true)
+		<-ctx.Done()
+		down.Store(false)
+		if _, err := Acquire(t.Context(), b, "j", Options{NoWait: true}); !errors.Is(err, ErrBusy) || !errors.Is(context.Cause(ctx), ErrLost) {
+			t.Errorf("the context ended with %v, and another caller got %v", context.Cause(ctx), err)
+		}
+		return nil
+	})
+	if !errors.Is(err, ErrLost) {
+		t.Errorf("got %v, want ErrLost", err)
+	}
+}
+
+func TestLockOutlivesTheContextOfItsWait(t *testing.T) {
+	b := memory()
+	ctx, cancel := context.WithCancel(t.Context())
+	l, err := Acquire(ctx, b, "j", Options{})
+	cancel()
+	if err != nil || l.Context().Err() != nil {
+		t.Fatalf("%v, context: %v", err, l.Context().Err())
+	}
+	brief, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
+	defer cancel()
+	if _, err := Acquire(brief, b, "j", Options{}); !errors.Is(err, context.DeadlineExceeded) {
+		t.Errorf("a second caller got %v", err)
+	}
+	for _, l := range []*Lock{l, l, {}, nil} {
+		if err := l.Release(ctx); err != nil || !errors.Is(context.Cause(l.Context()), ErrReleased) {
+			t.Errorf("release: %v, context: %v", err, context.Cause(l.Context()))
+		}
+	}
+}
+
+func TestPanicReleases(t *testing.T) {
+	b := memory()
+	defer func() {
+		r := recover()
+		list, err := b.Inspect(t.Context(), "j")
+		if r != "bug" || err != nil || len(list[0].Holders) > 0 || list[0].Last.Succeeded() {
+			t.Errorf("recovered %v; the lock: %+v, %v", r, list, err)
+		}
+	}()
+	_ = Do(t.Context(), b, "j", Options{}, func(context.Context, *Lock) error { panic("bug") })
+}
+
+func TestBadInput(t *testing.T) {
+	for _, url := range []string{"", "/var/lock", "gopher://u:hunter2@h", "redis://u:hunter2@h?x=1"} {
+		if _, err := Open(url); !errors.Is(err, backend.ErrInvalid) || strings.Contains(err.Error(), "hunter2") {
+			t.Errorf("%q: %v", url, err)
+		}
+	}
+	for _, o := range []Options{{TTL: 30}, {TTL: -time.Second}, {Grace: -1}, {Mode: backend.Mode{Kind: backend.Slots}}} {
+		if _, err := Acquire(t.Context(), memory(), "j", o); !errors.Is(err, backend.ErrInvalid) {
+			t.Errorf("%+v: %v", o, err)
+		}
+	}
+	if _, err := Acquire(t.Context(), nil, "j", Options{}); !errors.Is(err, backend.ErrInvalid) {
+		t.Errorf("without a service: %v", err)
+	}
+}
+
+func TestConsulLeavesTheLoggerAlone(t *testing.T) {
+	agent := httptest.NewServer(http.NotFoundHandler())
+	defer agent.Close()
+	before := log.Writer()
+	b, err := Open("consul://" + agent.Listener.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer b.Close()
+	_, _ = b.Inspect(t.Context(), "j") // creates the client
+	if log.Writer() != before {
+		t.Error("the standard logger has another output")
+	}
+}
