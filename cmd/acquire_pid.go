@@ -86,7 +86,7 @@ func (a *app) reuseFor(o *acquireOptions, task background.Task, signals *runner.
 	req := o.request(o.name, owner.Of(task.Process, o.reason), o.grace)
 	var hold backend.Hold
 	err = acquire.Interruptible(signals, func(ctx context.Context) (err error) {
-		ctx, cancel := context.WithTimeout(ctx, existingLimit+b.Limits().Login)
+		ctx, cancel := context.WithTimeout(ctx, acquire.AnswerLimit+b.Limits().Login)
 		defer cancel()
 		if hold, err = acquire.Reuse(ctx, b, req); hold == nil || err != nil {
 			return err

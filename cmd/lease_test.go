@@ -186,7 +186,7 @@ func TestHungServiceStopsTheCommandInTime(t *testing.T) {
 		t.Errorf("exit code %d, want %d", code, exitLost)
 	}
 	if said := l.said(); strings.Count(said, "dlock: warning: j: cannot renew the lock: ") != 1 ||
-		!strings.Contains(said, "; stopping the command in ") || strings.Count(said, "\n") > 3 ||
+		!strings.Contains(said, "; stopping the command in ") || strings.Count(said, "\n") > 4 ||
 		!strings.Contains(said, "dlock: error: j: lost: the lease could not be renewed in time") {
 		t.Errorf("stderr:\n%s", said)
 	}
@@ -348,5 +348,17 @@ func TestWaitThatEndsWithoutAnAnswer(t *testing.T) {
 		if code := l.code(t); code != tt.code || !strings.Contains(l.said(), tt.says) {
 			t.Errorf("%s: exit code %d, want %d and %q; stderr:\n%s", tt.name, code, tt.code, tt.says, l.said())
 		}
+	}
+}
+
+func TestWaitEndsEvenIfTheServiceIsStuck(t *testing.T) {
+	t.Parallel()
+	timed, signalled := startLeased(t, "-w", "10ms", "stuck", "true"), startLeased(t, "-v", "--also", "a", "stuck", "true")
+	signalled.await(t, "the wait", func() bool { return strings.Contains(signalled.said(), "waiting") })
+	if err := signalled.Process.Signal(syscall.SIGTERM); err != nil {
+		t.Fatal(err)
+	}
+	if first, second := timed.code(t), signalled.code(t); first != exitBusy || second != 143 || !signalled.exists("released") {
+		t.Errorf("exit codes %d and %d, released %v; stderr:\n%s%s", first, second, signalled.exists("released"), timed.said(), signalled.said())
 	}
 }

@@ -2,9 +2,14 @@ package cmd
 
 import (
 	"context"
+	"errors"
 
 	"github.com/spf13/cobra"
+
+	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/acquire"
 )
+
 
 // releaseOptions are the options of dlock release.
 type releaseOptions struct {
@@ -21,10 +26,11 @@ on the host of its script, which then goes on without the lock.
 
 With --force, take the lock away from its holder. If it has several, add a TOKEN:
 dlock inspect shows it, and its first characters are enough. A lock of dlock
-acquire is free at once. A dlock run stops its command first, and then releases
-the lock. That takes up to a third of its TTL, plus its --grace. In the same way,
-dlock acquire --pid stops its script. Use --wait to wait for that. With --now,
-the lock is free immediately, so two commands may run at the same time.
+acquire is free at once, and a dlock run --token notices that within 3 seconds.
+Any other dlock run stops its command first, and then releases the lock. That
+takes up to a third of its TTL, plus its --grace. In the same way, dlock acquire
+--pid stops its script. Use --wait to wait for that. With --now, the lock is
+free immediately, so two commands may run at the same time.
 
 ` + releaseExitCodes
 
@@ -81,6 +87,8 @@ func (a *app) release(o *releaseOptions) error {
 	hold, err := o.attach(ctx, b, 0)
 	if err == nil {
 		err = hold.Release(ctx, nil)
+	} else if errors.Is(err, backend.ErrRunning) {
+		err = acquire.ReleaseEarly(ctx, b, o.name, o.token.value)
 	}
 	if err != nil {
 		return a.tokenFailed(b, o.name, o.token.value, err)

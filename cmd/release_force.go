@@ -60,7 +60,9 @@ func (a *app) reportRevoked(o *releaseOptions, h backend.Holder) {
 		say = a.ui.progress
 	}
 	switch {
-	case h.Owner.Kind != backend.Run || h.Owner.MinHold:
+	case h.Owner.MinHold:
+	case h.Owner.Kind != backend.Run:
+		a.ui.note(o.name, "free now. A step of dlock run --token is stopped within seconds, but the rest of its script is not")
 	case o.now:
 		a.ui.advise(o.name, "free now, although the command of %s may still be running", who)
 	case owner.StateOf(h.Owner) == owner.Ended && !h.Owner.Watched: // the steps of a script may outlive it

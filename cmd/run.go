@@ -8,10 +8,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/backend/file"
 	"github.com/dlock/dlock/internal/session"
 	"github.com/dlock/dlock/internal/status"
 	"github.com/dlock/dlock/runner"
 )
+
 
 const runExamples = `  dlock run nightly -- ./backup.sh          wait for the lock, then run
   dlock run -n nightly -- ./backup.sh       skip this run if the lock is busy
@@ -123,7 +125,12 @@ func (a *app) openForRun(o *runOptions) (backend.Backend, error) {
 	if o.path == "" {
 		return a.open()
 	}
-	return nil, backend.ErrUnsupported
+	p, err := file.NewPath(o.path)
+	if err != nil {
+		return nil, err
+	}
+	o.name, a.path = p.Name(), o.path
+	return p, nil
 }
 
 func (o *runOptions) job(path string, signals *runner.Signals, guard *runner.Guard) session.Job {
@@ -153,7 +160,7 @@ func (a *app) ended(o *runOptions, summary *runSummary, out session.Outcome) err
 		summary.Message = "lost: " + out.Lost.Error()
 	case out.Cause == runner.Deadline:
 		e.msg = "lost: the lease could not be renewed in time, so the command was killed"
-	case o.token.value != "" && errors.Is(out.ReleaseErr, backend.ErrLost):
+	case o.token.value != "" && (errors.Is(out.ReleaseErr, backend.ErrLost) || errors.Is(out.ReleaseErr, backend.ErrRevoked)):
 		e.code, summary.Message = exitLost, "lost: "+out.ReleaseErr.Error()
 	case out.Code == 0:
 		return nil

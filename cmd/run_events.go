@@ -63,6 +63,8 @@ func (r *runEvents) ReleaseFailed(name string, err error, lease backend.Lease) {
 	switch {
 	case errors.Is(err, backend.ErrLost):
 		r.ui.warn(name, "the lock was lost before the command ended, so another job may have run at the same time")
+	case errors.Is(err, backend.ErrRevoked):
+		r.ui.warn(name, "lost: %v", err)
 	case lease.Ends():
 		left := lease.Sent.Add(lease.TTL + lease.Extra).Sub(boottime.Now())
 		r.ui.warn(name, "could not be released, and expires in %s: %v", text.Short(max(0, left)), err)

@@ -15,6 +15,7 @@ import (
 	"github.com/dlock/dlock/runner"
 )
 
+
 // locksForRun returns the locks under which the command runs. The first one is NAME.
 func (a *app) locksForRun(b backend.Backend, o *runOptions, signals *runner.Signals, events *runEvents) ([]session.Lock, error) {
 	if o.token.value != "" {
@@ -28,7 +29,7 @@ func (a *app) locksForRun(b backend.Backend, o *runOptions, signals *runner.Sign
 		return nil, err
 	}
 	if o.reentrant {
-		locks, err := keepExisting(b, o.name, signals, events, func(ctx context.Context) (backend.Hold, backend.Mode, error) {
+		locks, err := keepExisting(o.name, signals, events, func(ctx context.Context) (backend.Hold, backend.Mode, error) {
 			hold, err := acquire.Reuse(ctx, b, reqs[0])
 			return hold, reqs[0].Mode, err
 		})
@@ -87,7 +88,7 @@ func (a *app) borrow(b backend.Backend, o *runOptions, signals *runner.Signals, 
 	if err != nil {
 		return nil, err
 	}
-	locks, err := keepExisting(b, o.name, signals, events, func(ctx context.Context) (backend.Hold, backend.Mode, error) {
+	locks, err := keepExisting(o.name, signals, events, func(ctx context.Context) (backend.Hold, backend.Mode, error) {
 		return acquire.Borrow(ctx, b, o.name, o.token.value, ttl)
 	})
 	if errors.Is(err, backend.ErrRunning) {
@@ -101,16 +102,11 @@ func (a *app) borrow(b backend.Backend, o *runOptions, signals *runner.Signals, 
 	return locks, nil
 }
 
-// existingLimit is the time to find a lock that another dlock has taken.
-const existingLimit = 2 * acquire.AnswerLimit
-
 // keepExisting keeps the lock that find returns, and that another dlock has taken. Without one, it returns nil.
-func keepExisting(b backend.Backend, name string, signals *runner.Signals, events *runEvents,
+func keepExisting(name string, signals *runner.Signals, events *runEvents,
 	find func(context.Context) (backend.Hold, backend.Mode, error),
 ) (locks []session.Lock, err error) {
 	err = acquire.Interruptible(signals, func(ctx context.Context) error {
-		ctx, cancel := context.WithTimeout(ctx, existingLimit+b.Limits().Login)
-		defer cancel()
 		hold, mode, err := find(ctx)
 		if hold == nil || err != nil {
 			return err

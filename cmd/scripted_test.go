@@ -17,7 +17,7 @@ import (
 // scripted is a lock service for tests that grants every lock. Files in its directory control the answers
 // to renewals and releases: "hang", "lost" and "echo". It writes the end of each lease into the file "deadline".
 // It grants the locks "late" and "late and lost" when their lease is already over. For locks that begin with
-// "silent", it reports at most that they are busy, and never grants them.
+// "silent", it reports at most that they are busy, and never grants them. For "stuck", it also ignores the context.
 type scripted struct{ dir string }
 
 func openScripted(raw string, _ backend.Settings) (backend.Backend, error) {
@@ -26,6 +26,10 @@ func openScripted(raw string, _ backend.Settings) (backend.Backend, error) {
 }
 
 func (s *scripted) Acquire(ctx context.Context, req backend.Request) (backend.Hold, error) {
+	if req.Name == "stuck" {
+		_ = req.Waiting(backend.Wait{})
+		time.Sleep(time.Hour)
+	}
 	if strings.HasPrefix(req.Name, "silent") {
 		if req.Name != "silent from the start" {
 			_ = req.Waiting(backend.Wait{})

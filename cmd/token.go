@@ -11,9 +11,11 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/internal/acquire"
+	"github.com/dlock/dlock/internal/keeper"
 	"github.com/dlock/dlock/internal/limited"
 	"github.com/dlock/dlock/internal/status"
 )
+
 
 // longestToken is more than the length of any token, in bytes.
 const longestToken = 255
@@ -89,7 +91,7 @@ func (f *tokenFlags) attach(ctx context.Context, b backend.Backend, ttl time.Dur
 func (a *app) tokenFailed(b backend.Backend, name, token string, err error) error {
 	e := a.explain(name, err)
 	e.lock = name
-	if !errors.Is(err, backend.ErrLost) {
+	if !errors.Is(err, backend.ErrLost) || errors.Is(err, keeper.ErrEnding) {
 		return e
 	}
 	e.msg = "the lock has expired or was released"

@@ -13,25 +13,32 @@ import (
 	"github.com/dlock/dlock/internal/owner"
 )
 
+
 // Reuse returns the lock if a dlock that started this process keeps it, and nil otherwise. The error is a
 // *ParentError if it is held in a mode that allows less than the request asks for.
 func Reuse(ctx context.Context, b backend.Backend, req backend.Request) (backend.Hold, error) {
+	ctx, cancel := context.WithTimeout(ctx, AnswerLimit+b.Limits().Login)
+	defer cancel()
 	s, err := Inspect(ctx, b, req.Name)
 	if err != nil {
 		return nil, err
 	}
-	h, found := parent(s.Holders)
+	h, found := owner.Enclosing(s.Holders, os.Getpid())
+	if !found {
+		h, found = inherited(s.Holders)
+	}
 	if !found {
 		return nil, nil
 	}
 	if !h.Mode.Covers(req.Mode) {
 		return nil, &ParentError{h}
 	}
-	var hold backend.Hold
-	if h.Owner.Kind == backend.Detached {
-		hold, err = attach(ctx, b, req.Name, h.Token, 0)
-	} else {
-		hold = newOuterHold(b, req.Name, h, req.TTL/3)
+	hold, err := share(ctx, b, req.Name, h, 0)
+	if errors.Is(err, backend.ErrRunning) { // a dlock run, or the keeper of an earlier release
+		if _, isParent := owner.Parent([]backend.Holder{h}); !isParent {
+			return nil, nil // it would not stop this process
+		}
+		return newOuterHold(b, req.Name, h, req.TTL/3), nil
 	}
 	if errors.Is(err, backend.ErrLost) {
 		return nil, nil

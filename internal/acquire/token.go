@@ -4,14 +4,24 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"os"
 	"time"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/backend/contend"
+	"github.com/dlock/dlock/internal/held"
+	"github.com/dlock/dlock/internal/keeper"
+	"github.com/dlock/dlock/internal/owner"
 )
+
 
 // stepCheck is the longest time between two renewals of dlock run --token. The TTL of dlock acquire is often long, and
 // dlock release frees such a lock without waiting for a command.
 const stepCheck = 3 * time.Second
+
+// borrowLimit is how long a step waits for a service that is slow or down.
+const borrowLimit = 15 * time.Second
 
 // HolderOf returns the holder with this token, or ErrLost. What --min-hold has kept belongs to no token.
 func HolderOf(ctx context.Context, b backend.Backend, name, token string) (backend.Holder, error) {
@@ -34,13 +44,76 @@ func lendable(h backend.Holder) bool {
 
 // Borrow returns the lock that dlock acquire has taken with this token, and its mode. Its Release leaves the lock
 // taken. A positive ttl replaces the TTL. The errors are those of Backend.Attach.
-func Borrow(ctx context.Context, b backend.Backend, name, token string, ttl time.Duration) (backend.Hold, backend.Mode, error) {
-	h, err := HolderOf(ctx, b, name, token)
-	if err != nil {
-		return nil, h.Mode, err
+func Borrow(ctx context.Context, b backend.Backend, name, token string, ttl time.Duration) (hold backend.Hold, mode backend.Mode, err error) {
+	ctx, cancel := context.WithTimeout(ctx, borrowLimit+b.Limits().Login)
+	defer cancel()
+	err = contend.Retry(ctx, func(ctx context.Context) error {
+		h, err := HolderOf(ctx, b, name, token)
+		if err == nil {
+			mode = h.Mode
+			hold, err = share(ctx, b, name, h, ttl)
+		}
+		return err
+	})
+	return hold, mode, err
+}
+
+// share lets this process work under a lock of dlock acquire. The error is ErrRunning for other holders, and for a
+// script whose keeper cannot stop this process.
+func share(ctx context.Context, b backend.Backend, name string, h backend.Holder, ttl time.Duration) (backend.Hold, error) {
+	switch {
+	case !lendable(h):
+		return nil, backend.ErrRunning
+	case h.Owner.Kind == backend.Detached:
+		return held.Await(ctx, overtime, func() (backend.Hold, error) { return attach(ctx, b, name, h.Token, ttl) })
+	case h.Revoked:
+		return nil, backend.ErrRevoked
 	}
-	hold, err := attach(ctx, b, name, token, ttl)
-	return hold, h.Mode, err
+	if err := keeperError(h, keeper.Join(ctx, h.Token, os.Getpid())); err != nil {
+		return nil, err
+	}
+	return joinedHold{newOuterHold(b, name, h, stepCheck)}, nil
+}
+
+// joinedHold is the lock of a script, whose keeper sends this process SIGTERM after a loss.
+type joinedHold struct{ *outerHold }
+
+// Release reports such a loss, since the command may have answered the signal with exit code 0.
+func (h joinedHold) Release(ctx context.Context, _ *backend.Result) error {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	switch now, err := HolderOf(ctx, h.backend, h.name, h.grant.Token); {
+	case now.Revoked:
+		return backend.ErrRevoked
+	case errors.Is(err, backend.ErrLost):
+		return err
+	}
+	return nil
+}
+
+// ReleaseEarly releases a lock of dlock acquire --pid, whose script goes on. The errors are those of Backend.Attach.
+func ReleaseEarly(ctx context.Context, b backend.Backend, name, token string) error {
+	h, err := HolderOf(ctx, b, name, token)
+	switch {
+	case err != nil:
+		return err
+	case !h.Owner.Watched:
+		return backend.ErrRunning
+	}
+	return keeperError(h, keeper.Release(ctx, token))
+}
+
+// keeperError translates the answer of the process that keeps the lock of the script h.
+func keeperError(h backend.Holder, err error) error {
+	switch unreachable := errors.Is(err, keeper.ErrNotFound); {
+	case err == nil:
+		return nil
+	case errors.Is(err, keeper.ErrEnding), unreachable && owner.StateOf(h.Owner) == owner.Ended:
+		return fmt.Errorf("%w: %w", backend.ErrLost, keeper.ErrEnding)
+	case unreachable:
+		return fmt.Errorf("%w: %w", backend.ErrRunning, err)
+	}
+	return &backend.ServiceError{Msg: err.Error(), Kind: backend.ErrUnavailable, Err: err, Final: true}
 }
 
 // borrowedHold is a detached lock that this process renews for the time of one command.
