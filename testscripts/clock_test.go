@@ -30,6 +30,7 @@ var wallClockFiles = map[string]string{
 	"../internal/schedule/job.go":      "the starts of periodic jobs",
 	"../internal/schedule/period.go":   "calendar periods",
 	"../internal/status/prometheus.go": "times to show",
+	"../internal/acquire/replace.go":   "which run with --replace is newer, on a service without a queue",
 }
 
 // TestNoDeadlineByTheWallClock reads the code, because a test cannot set the clock of the machine.
