@@ -1,20 +1,18 @@
 package etcd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
-	"time"
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/backend/queue"
 	"github.com/dlock/dlock/backend/record"
 	"github.com/dlock/dlock/internal/boottime"
+	"github.com/dlock/dlock/internal/queued"
 )
-
-// longestWatch limits one watch, in case the connection breaks unnoticed.
-const longestWatch = time.Minute
 
 // acquisition is one request for a lock. It implements contend.Driver.
 type acquisition struct {
@@ -27,6 +25,9 @@ type acquisition struct {
 	created   int64  // revision of our entry, or 0 if it is not in the queue
 	ahead     *watch // what Wait waits for; nil unless a try found the lock busy
 	maybeHeld bool   // a request has taken the lock, or may have done so
+
+	memory   queued.Ahead
+	revision int64 // of the last state in which this request looked for its turn
 }
 
 // Acquire takes the lock, or waits in the queue for it.
@@ -50,7 +51,8 @@ func (a *acquisition) Try(ctx context.Context) (backend.Hold, error) {
 		} else if !errors.Is(err, errLease) {
 			return nil, err
 		}
-		a.lease, a.created = nil, 0
+		a.loseEntry()
+		a.lease = nil
 	}
 }
 
@@ -59,23 +61,44 @@ func (a *acquisition) try(ctx context.Context) (h *hold, err error) {
 		if a.lease, err = a.b.grant(ctx, a.req.WaitingTTL()); err != nil {
 			return nil, err
 		}
+		a.b.warnIfRaised(a.lease, a.req.WaitingTTL())
 	}
 	var s *state
-	if a.ahead != nil && a.created == 0 {
+	switch {
+	case a.ahead != nil && a.created == 0:
 		s, err = a.join(ctx)
-	} else { // most often, the lock is free, or all entries before ours have left
+	case !a.memory.Clear(), a.marksLater() && a.req.Mode.Kind == backend.Shared:
+		s, err = a.b.read(ctx, a.keys)
+	case a.marksLater(): // the first entry need not read a long queue
+		s, err = a.b.readWith(ctx, a.keys, txn{Compare: a.condition(nil), Success: a.readOwn(), Failure: a.keys.all()})
+	default: // most often, the lock is free, or all entries before ours have left
 		h, s, err = a.take(ctx, nil)
 	}
 	for h == nil && err == nil {
 		if i := s.find(func(e entry) bool { return e.Token == a.req.Token && e.Held }); i >= 0 {
 			return a.hold(ctx, s, s.entries[i], 0)
 		}
-		if err = a.decide(ctx, s); err == nil {
-			h, s, err = a.take(ctx, s)
+		if err := a.decide(ctx, s); err != nil {
+			return nil, err
 		}
+		if a.marksLater() {
+			own := s.entries[s.index(a.key())]
+			own.Since = a.b.clock.Now()
+			return a.hold(ctx, s, own, s.term)
+		}
+		h, s, err = a.take(ctx, s)
 	}
 	return h, err
 }
+
+// marksLater reports whether the command may start while the servers write the mark of a holder to their disks. The position
+// in the queue grants the lock, as for etcdctl lock. Holders of slots mark first, since other waiters depend on that.
+func (a *acquisition) marksLater() bool {
+	return a.created != 0 && a.req.Owner.Kind == backend.Run && a.req.Mode.Kind != backend.Slots
+}
+
+// readOwn returns the operations that read our entry and the last runs.
+func (a *acquisition) readOwn() []object { return []object{get(one(a.key())), get(below(a.keys.runs))} }
 
 func (a *acquisition) key() string { return a.keys.queue + entryID(a.lease.id) }
 
@@ -86,27 +109,32 @@ func (a *acquisition) info() info {
 
 // join adds this request to the end of the queue, and reads the lock.
 func (a *acquisition) join(ctx context.Context) (*state, error) {
-	r, err := a.b.txn(ctx, txn{
+	return a.b.readWith(ctx, a.keys, txn{
 		Compare: []object{created(one(a.key()), "EQUAL", 0)},
 		Success: append([]object{put(a.key(), a.info(), a.lease.id)}, a.keys.all()...), Failure: a.keys.all(),
 	})
-	return newState(a.keys, r), err
 }
 
 // decide returns nil if the queue admits this request. Otherwise it returns a BusyError, and remembers what Wait must
 // wait for.
 func (a *acquisition) decide(ctx context.Context, s *state) error {
-	entries, own := s.modes(), s.find(func(e entry) bool { return e.key == a.key() })
-	a.created = 0
+	entries, own := s.modes(), s.index(a.key())
 	if own >= 0 {
 		a.created = s.entries[own].created
 	} else {
+		a.loseEntry()
 		own, entries = len(entries), append(entries, queue.Entry{Mode: a.req.Mode})
+	}
+	if err := a.noticeLoss(ctx, s); err != nil {
+		return err
 	}
 	d := queue.Decide(entries, own)
 	switch {
 	case d.Conflict >= 0:
 		return backend.OtherSlots(a.req.Mode.N, entries[d.Conflict].Mode.N)
+	case d.Admitted && !a.memory.Clear():
+		a.ahead = &watch{span: one(a.key())}
+		return a.memory.Busy()
 	case d.Admitted:
 		return nil
 	}
@@ -117,7 +145,9 @@ func (a *acquisition) decide(ctx context.Context, s *state) error {
 	if len(a.ahead.keys) == 1 {
 		a.ahead.span = one(a.ahead.keys[0])
 	}
-	return &backend.BusyError{Holders: a.b.status(ctx, s).Holders, Ahead: d.Ahead}
+	holders := a.b.status(ctx, s).Holders
+	a.remember(s.entries[:own], holders)
+	return &backend.BusyError{Holders: holders, Ahead: d.Ahead}
 }
 
 // condition returns what must be true when this request takes the lock. The queue admitted it in the state s, which is
@@ -139,20 +169,21 @@ func (a *acquisition) condition(s *state) []object {
 func (a *acquisition) take(ctx context.Context, s *state) (*hold, *state, error) {
 	in := a.info()
 	in.Since, in.Held = a.b.clock.Now(), true
-	t := txn{Compare: a.condition(s), Success: []object{put(a.key(), in, a.lease.id), get(below(a.keys.runs))}, Failure: a.keys.all()}
+	t := txn{Compare: a.condition(s), Success: append([]object{put(a.key(), in, a.lease.id)}, a.readOwn()...), Failure: a.keys.all()}
 	if a.req.Owner.Kind == backend.Run {
-		t.Success = append(t.Success, put(a.keys.runs+entryID(a.lease.id), record.Run{Host: in.Owner.Host, Start: in.Since}, 0))
+		t.Success = append(t.Success, put(a.keys.runs+entryID(a.lease.id), in.run(nil), 0))
 	}
 	r, err := a.b.txn(ctx, t)
 	a.maybeHeld = a.maybeHeld || r.ok || err != nil
 	s = newState(a.keys, r)
-	if err != nil || !r.ok {
+	if err := cmp.Or(err, s.newer); err != nil || !r.ok {
 		return nil, s, err
 	}
-	if a.created == 0 {
-		a.created = r.Revision
+	if len(s.entries) != 1 || s.entries[0].Token != in.Token || s.entries[0].lease != a.lease.id {
+		return nil, nil, a.b.unproven()
 	}
-	own := entry{info: in, id: entryID(a.lease.id), key: a.key(), created: a.created, lease: a.lease.id}
+	own := s.entries[0]
+	a.created = own.created
 	if slices.ContainsFunc(s.runs, func(r queue.StoredRun) bool { return r.Run.Result == nil }) {
 		if s, err = a.b.read(ctx, a.keys); err != nil { // the holders of these runs have crashed, or share the lock
 			return nil, nil, err
@@ -181,46 +212,6 @@ func (a *acquisition) hold(ctx context.Context, s *state, e entry, term int64) (
 	}
 	h.start(ctx)
 	return h, nil
-}
-
-// Wait waits until an entry ahead of this request changes, and keeps the lease alive.
-func (a *acquisition) Wait(ctx context.Context) error {
-	for a.created != 0 {
-		if left := a.lease.sent.Add(a.lease.ttl / 3).Sub(boottime.Now()); left > 0 {
-			if changed, err := a.b.await(ctx, *a.ahead, min(left, longestWatch)); changed || err != nil {
-				return err
-			}
-		}
-		if changed, err := a.refresh(ctx); changed || err != nil {
-			return err
-		}
-	}
-	return nil // the next try joins the queue
-}
-
-// refresh renews the lease between two watches, and reports whether an entry ahead has changed. The next watch begins at
-// the revision of this answer. From an older one, etcd would read all changes since then.
-func (a *acquisition) refresh(ctx context.Context) (bool, error) {
-	ctx, cancel := context.WithTimeout(ctx, a.lease.ttl/3)
-	defer cancel()
-	l, err := a.b.keepAlive(ctx, a.lease.id)
-	if errors.Is(err, errLease) {
-		a.b.revoke(ctx, a.lease.id) // an old leader may have answered. Then our entry would block the next one
-		a.lease, a.created = nil, 0
-		return false, nil
-	} else if err != nil {
-		return false, err
-	}
-	a.lease = &l
-	r, err := a.b.txn(ctx, txn{Success: []object{getKeys(a.ahead.span)}})
-	same := 0
-	for _, p := range r.pairs {
-		if p.Changed <= a.ahead.revision && slices.Contains(a.ahead.keys, string(p.Key)) {
-			same++
-		}
-	}
-	a.ahead.revision = r.Revision
-	return same < len(a.ahead.keys), err
 }
 
 // Withdraw leaves the queue, and releases the lock if a request without an answer has taken it.

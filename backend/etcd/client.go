@@ -5,37 +5,61 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"net/http"
-	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/httpclient"
+	"github.com/dlock/dlock/internal/limited"
 )
 
 const (
-	answerLimit = 10 * time.Second // for a request without a deadline. etcd itself gives up after 7 seconds
-	dialLimit   = time.Second      // for one server, if there are others
+	answerLimit   = 10 * time.Second // for a request without a near deadline. etcd itself gives up after 7 seconds
+	longestAnswer = 30 * time.Second // a deadline up to this one counts, since the network may be slow
+	dialLimit     = time.Second      // for one server, if there are others
 )
 
 // client sends requests with one login. After a new login, and when the credentials were read again, another client
 // replaces it.
 type client struct {
-	transport *http.Transport
-	login     backend.Login
-	token     string // proves the login; empty before it
+	usual   *http.Client
+	watches *http.Client // the end of a watch closes its connection, and the next request must not wait for a new one
+	login   backend.Login
+	token   string // proves the login; empty before it
 }
 
 func newClient(o Options) *client {
-	d := net.Dialer{}
+	transport := httpclient.NewTransport(httpclient.Options{TLS: o.TLS, Direct: true, Idle: parallelBatches})
 	if len(o.Hosts) > 1 {
-		d.Timeout = dialLimit
+		transport.DialContext = (&dialer{servers: int32(len(o.Hosts))}).dial
 	}
-	return &client{login: o.Login, transport: &http.Transport{
-		DialContext: d.DialContext, TLSClientConfig: o.TLS, DisableCompression: true, IdleConnTimeout: time.Minute, // before firewalls forget them
-	}}
+	return &client{login: o.Login, usual: httpclient.New(transport), watches: httpclient.New(transport.Clone())}
+}
+
+func (c *client) close() {
+	c.usual.CloseIdleConnections()
+	c.watches.CloseIdleConnections()
+}
+
+// dialer soon gives up a server, since there are others. The limit doubles whenever all of them have exceeded it.
+type dialer struct {
+	servers  int32
+	timeouts atomic.Int32
+}
+
+func (d *dialer) dial(ctx context.Context, network, address string) (net.Conn, error) {
+	const mostDoublings = 4
+	began := time.Now()
+	c, err := (&net.Dialer{Timeout: dialLimit << min(d.timeouts.Load()/d.servers, mostDoublings)}).DialContext(ctx, network, address)
+	if slow := time.Since(began) >= dialLimit; slow && err != nil {
+		d.timeouts.Add(1)
+	} else if !slow && err == nil {
+		d.timeouts.Store(0)
+	}
+	return c, err
 }
 
 // request is a request to the JSON interface of etcd.
@@ -48,21 +72,32 @@ type request struct {
 
 // call sends a request and decodes the answer into out.
 func (b *Backend) call(ctx context.Context, path string, in, out any, once bool) error {
-	ctx, cancel := context.WithTimeout(ctx, answerLimit)
-	defer cancel()
-	return b.send(ctx, request{path, in, once, func(body io.Reader) error {
-		if err := json.NewDecoder(body).Decode(out); err != nil {
+	if deadline, ok := ctx.Deadline(); !ok || time.Until(deadline) > longestAnswer {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, answerLimit)
+		defer cancel()
+	}
+	return b.send(ctx, request{path, in, once, decodeInto(out)})
+}
+
+// decodeInto returns a function that reads a whole answer, so that its connection can be used again.
+func decodeInto(out any) func(io.Reader) error {
+	return func(body io.Reader) error {
+		data, err := limited.ReadAll(body, limited.Record)
+		if err != nil {
 			return err
 		}
-		_, err := io.Copy(io.Discard, body) // so that the connection can be used again
-		return err
-	}})
+		return json.NewDecoder(bytes.NewReader(data)).Decode(out) // a stream may add an error after its answer
+	}
 }
 
 // send sends a request. If etcd refuses credentials that it accepted before, they are read again.
 func (b *Backend) send(ctx context.Context, r request) error {
 	return b.reloader.Connect(b.opts.String(), func() error { return b.sendLoggedIn(ctx, r) }, refused, func(o Options) {
-		b.client.Store(newClient(o))
+		if (o.TLS != nil) == (b.opts.TLS != nil) {
+			o.Hosts = b.opts.Hosts
+			b.client.Swap(newClient(o)).close()
+		}
 	})
 }
 
@@ -93,11 +128,9 @@ func (b *Backend) sendLoggedIn(ctx context.Context, r request) error {
 
 // logIn returns a client with a new token.
 func (b *Backend) logIn(ctx context.Context, c *client) (*client, error) {
-	next := &client{transport: c.transport, login: c.login}
+	next := &client{usual: c.usual, watches: c.watches, login: c.login}
 	answer := struct{ Token string }{}
-	err := b.sendAs(ctx, next, request{"auth/authenticate", object{"name": c.login.User, "password": c.login.Password}, false, func(body io.Reader) error {
-		return json.NewDecoder(body).Decode(&answer)
-	}})
+	err := b.sendAs(ctx, next, request{"auth/authenticate", object{"name": c.login.User, "password": c.login.Password}, false, decodeInto(&answer)})
 	if is(err, "authentication is not enabled") {
 		answer.Token, err = noLogin, nil
 	}
@@ -131,11 +164,10 @@ func (b *Backend) post(ctx context.Context, c *client, server, left int, body []
 		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/time.Duration(left))
 		defer cancel()
 	}
-	scheme := "http://"
-	if b.opts.TLS != nil {
-		scheme = "https://"
+	if !r.once {
+		ctx = httpclient.Repeatable(ctx)
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, scheme+b.opts.Hosts[server]+"/v3/"+r.path, bytes.NewReader(body))
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, b.url(server, "/v3/"+r.path), bytes.NewReader(body))
 	if err != nil {
 		return err
 	}
@@ -143,7 +175,11 @@ func (b *Backend) post(ctx context.Context, c *client, server, left int, body []
 	if c.token != "" {
 		req.Header.Set("Authorization", c.token)
 	}
-	resp, err := c.transport.RoundTrip(req)
+	pool := c.usual
+	if r.path == watchPath {
+		pool = c.watches
+	}
+	resp, err := pool.Do(req)
 	if err != nil {
 		return b.networkError(err)
 	}
@@ -151,7 +187,7 @@ func (b *Backend) post(ctx context.Context, c *client, server, left int, body []
 	b.clock.Observe(resp.Header.Get("Date"), time.Now())
 	if resp.StatusCode != http.StatusOK {
 		text, _ := io.ReadAll(io.LimitReader(resp.Body, 64<<10))
-		return b.translate(resp.Status, text)
+		return b.translate(resp.StatusCode, text)
 	}
 	if err := r.read(resp.Body); err != nil {
 		return b.networkError(err)
@@ -159,64 +195,10 @@ func (b *Backend) post(ctx context.Context, c *client, server, left int, body []
 	return nil
 }
 
-func (b *Backend) networkError(err error) error {
-	if _, ok := errors.AsType[*backend.ServiceError](err); ok {
-		return err
+// url returns the address of a path on one of the servers.
+func (b *Backend) url(server int, path string) string {
+	if b.opts.TLS != nil {
+		return "https://" + b.opts.Hosts[server] + path
 	}
-	e := backend.NetworkError(b.opts.String(), err)
-	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		e.Msg = b.opts.String() + " has closed the connection"
-	}
-	op, ok := errors.AsType[*net.OpError](err)
-	e.Unchanged = ok && op.Op == "dial"
-	return e
-}
-
-// answerError is an error that etcd has sent, in its own words.
-type answerError string
-
-func (e answerError) Error() string { return string(e) }
-
-// is reports whether err contains these words of etcd.
-func is(err error, words string) bool {
-	e, ok := errors.AsType[answerError](err)
-	return ok && strings.Contains(string(e), words)
-}
-
-// refused reports whether etcd did not accept the password or the certificate.
-func refused(err error) bool {
-	return is(err, "authentication failed") || err != nil && strings.Contains(err.Error(), "tls: ")
-}
-
-// translate returns an answer that reports a failure as an error of package backend.
-func (b *Backend) translate(status string, text []byte) error {
-	answer := struct{ Message string }{}
-	stream := struct{ Error struct{ Message string } }{}
-	_ = json.NewDecoder(bytes.NewReader(text)).Decode(&answer) // other text may follow, or the answer comes from another program
-	_ = json.NewDecoder(bytes.NewReader(text)).Decode(&stream)
-	words := strings.TrimPrefix(answer.Message+stream.Error.Message, "etcdserver: ")
-	address := b.opts.String()
-	e := &backend.ServiceError{Kind: backend.ErrUnavailable, Err: answerError(words), Msg: address + ": " + words}
-	denied := func(format string, args ...any) {
-		e.Kind, e.Final, e.Unchanged, e.Msg = backend.ErrDenied, true, true, address+" "+fmt.Sprintf(format, args...)
-	}
-	switch {
-	case words == "":
-		e.Final, e.Msg = strings.HasPrefix(status, "4"), fmt.Sprintf("%s answers %q; dlock needs the JSON interface of etcd 3.4 or newer", address, status)
-	case strings.Contains(words, "lease not found"):
-		return errLease
-	case strings.Contains(words, "invalid auth token"), strings.Contains(words, "auth store is old"):
-		return errToken
-	case strings.Contains(words, "authentication failed"):
-		denied("refuses this user name or password")
-	case strings.Contains(words, "user name is empty"):
-		denied("needs a user and a password: etcd://USER:PASSWORD@HOST")
-	case strings.Contains(words, "permission denied"):
-		denied("refuses this user; dlock needs this right: etcdctl role grant-permission ROLE --prefix=true readwrite %s", b.opts.directory())
-	case strings.HasPrefix(status, "400"):
-		e.Final, e.Unchanged = true, true
-	case strings.HasPrefix(status, "429"):
-		e.Unchanged = true
-	}
-	return e
+	return "http://" + b.opts.Hosts[server] + path
 }

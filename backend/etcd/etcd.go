@@ -5,7 +5,7 @@
 // decides how many, and which key each waiter must watch. The value of a key describes its process to
 // people and to other dlocks. etcdctl ignores it.
 //
-// The last runs are below <prefix>.dlock/<name>/, since etcdctl treats every key below the name as a
+// The last runs and the period are below <prefix>.dlock/<name>/, since etcdctl treats every key below the name as a
 // member of the queue.
 package etcd
 
@@ -78,9 +78,17 @@ type Backend struct {
 	server   atomic.Uint32 // which of the servers gets the next request
 	reloader backend.Reloader[Options]
 	raised   sync.Once // warns about a TTL that etcd has raised
+	closed   atomic.Bool
 }
 
-var _ backend.Backend = (*Backend)(nil)
+var (
+	_ backend.Backend     = (*Backend)(nil)
+	_ backend.Checker     = (*Backend)(nil)
+	_ backend.Counter     = (*Backend)(nil)
+	_ backend.Forgetter   = (*Backend)(nil)
+	_ backend.Locator     = (*Backend)(nil)
+	_ backend.PeriodStore = (*Backend)(nil)
+)
 
 // New returns a Backend for opts. It does not connect.
 func New(opts Options) *Backend {
@@ -101,6 +109,7 @@ func (b *Backend) Limits() backend.Limits {
 
 // Close closes the connections. It does not end leases.
 func (b *Backend) Close() error {
-	b.client.Load().transport.CloseIdleConnections()
+	b.closed.Store(true)
+	b.client.Load().close()
 	return nil
 }

@@ -8,11 +8,14 @@ import (
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/backend/queue"
-	"github.com/dlock/dlock/backend/record"
+	"github.com/dlock/dlock/internal/queued"
 )
 
 // renewPause is the time between two renewals if an old leader answered the first one.
 const renewPause = 10 * time.Millisecond
+
+// markPause is the time between two tries to mark a holder.
+const markPause = 200 * time.Millisecond
 
 // hold is a lock that this process holds, or a detached lock.
 type hold struct {
@@ -36,16 +39,43 @@ func (b *Backend) newHold(s *state, e entry) *hold {
 	}
 }
 
-// start begins to watch a new lock, and deletes runs that nobody needs any longer.
+// start begins to watch a new lock, deletes runs that nobody needs any longer, and corrects those in the future.
 func (h *hold) start(ctx context.Context) {
 	if old := queue.OutdatedRuns(h.older); len(old) > 0 { // after crashes
 		_, _ = h.b.txn(ctx, txn{Success: h.removeRuns(old)})
+	}
+	for _, r := range queued.RepairRuns(h.older, h.b.clock.Now()) {
+		key := h.keys.runs + r.ID
+		_, _ = h.b.txn(ctx, txn{Compare: []object{created(one(key), "EQUAL", int64(r.Created))}, Success: []object{put(key, r.Run, 0)}})
 	}
 	if h.entry.Owner.Kind == backend.Run {
 		h.lost = make(chan error, 1)
 		watching, stop := context.WithCancel(context.Background())
 		h.stop = stop
 		go contend.ReportLoss(watching, h.lost, h.watch)
+		go h.mark(watching)
+	}
+}
+
+// mark marks the entry as a holder and stores its run, unless take has done that. It gives up when ctx ends. A request that
+// arrives after the release changes nothing.
+func (h *hold) mark(ctx context.Context) {
+	for e := h.entry; !e.Held && ctx.Err() == nil; {
+		in := e.info
+		in.Held, in.Since = true, h.entry.Since
+		s, err := h.b.readWith(context.WithoutCancel(ctx), h.keys, txn{ // cancelling would close the connection
+			Compare: []object{unchanged(e.key, e.changed)},
+			Success: []object{put(e.key, in, e.lease), put(h.keys.runs+e.id, in.run(nil), 0)},
+			Failure: []object{get(one(e.key))},
+		})
+		switch {
+		case backend.Retryable(err):
+			_ = contend.Sleep(ctx, markPause)
+		case err != nil || len(s.entries) == 0 || s.entries[0].Token != e.Token:
+			return
+		default:
+			e = s.entries[0]
+		}
 	}
 }
 
@@ -64,8 +94,10 @@ func (h *hold) read(ctx context.Context) (entry, header, error) {
 	switch s := newState(h.keys, r); {
 	case len(s.entries) == 0 || s.entries[0].created != h.entry.created:
 		return entry{}, r.header, backend.ErrLost
+	case s.newer != nil:
+		return entry{}, r.header, s.newer
 	case s.entries[0].Revoked:
-		return entry{}, r.header, backend.ErrRevoked
+		return entry{}, r.header, backend.RevokedBy(s.entries[0].RevokedBy)
 	default:
 		return s.entries[0], r.header, nil
 	}
@@ -98,44 +130,15 @@ func (h *hold) Renew(ctx context.Context) (backend.Lease, error) {
 	}
 }
 
-// extend returns the lease of a detached lock. Since the TTL of a lease cannot change, a longer one needs a new lease.
-func (h *hold) extend(ctx context.Context) (int64, error) {
-	for {
-		e, _, err := h.read(ctx)
-		if err != nil || h.ttl <= e.TTL {
-			return e.lease, err
-		}
-		l, err := h.b.grant(ctx, h.ttl)
-		if err != nil {
-			return 0, err
-		}
-		in := e.info
-		in.TTL = l.ttl
-		r, err := h.b.txn(ctx, txn{Compare: []object{unchanged(e.key, e.changed)}, Success: []object{put(e.key, in, l.id)}, once: true})
-		switch {
-		case err != nil:
-			return 0, err
-		case r.ok:
-			h.b.revoke(ctx, e.lease)
-			return l.id, nil
-		}
-		h.b.revoke(ctx, l.id) // no key has it, since the transaction was sent only once
-	}
-}
-
 // Release releases the lock, and remembers how its command ended.
 func (h *hold) Release(ctx context.Context, ran *backend.Result) error {
 	h.stop()
-	var ops []object
-	if run := h.keys.runs + h.entry.id; h.entry.Owner.Kind == backend.Run {
-		ops = []object{remove(one(run))}
-		if ran != nil {
-			ended := record.Run{Host: h.entry.Owner.Host, Start: h.entry.Since, Result: ran}
-			ops = append(h.removeRuns(h.older), put(run, ended.After(queue.LastRun(h.older)), 0))
-		}
-	}
 	return contend.Release(ctx, func(ctx context.Context) error {
-		ok, err := h.b.evict(ctx, h.entry, created(one(h.entry.key), "EQUAL", h.entry.created), ops...)
+		same := created(one(h.entry.key), "EQUAL", h.entry.created)
+		ok, err := h.b.evict(ctx, h.entry, same, h.remember(h.entry.id, ran)...)
+		if is(err, noSpace) { // a full etcd still ends leases
+			h.b.revoke(ctx, h.entry.lease)
+		}
 		if err == nil && !ok {
 			return backend.ErrLost
 		}
@@ -143,12 +146,27 @@ func (h *hold) Release(ctx context.Context, ran *backend.Result) error {
 	})
 }
 
+// remember returns the operations that replace the run of this holder by one with a result and this ID. If no command ran,
+// they only delete the run.
+func (h *hold) remember(id string, ran *backend.Result) (ops []object) {
+	if h.entry.Owner.Kind != backend.Run {
+		return nil
+	}
+	if ran != nil {
+		ops = append(h.removeRuns(h.older), put(h.keys.runs+id, h.entry.run(ran).After(queue.LastRun(h.older)), 0))
+	}
+	if ran == nil || id != h.entry.id {
+		ops = append(ops, remove(one(h.keys.runs+h.entry.id)))
+	}
+	return ops
+}
+
 // evict deletes an entry with its lease if the condition is true, and reports whether it was. It applies ops in the same step.
 func (b *Backend) evict(ctx context.Context, e entry, condition object, ops ...object) (bool, error) {
 	r, err := b.txn(ctx, txn{Compare: []object{condition}, Success: append(ops, remove(one(e.key))), once: true})
 	for _, p := range r.pairs {
 		if string(p.Key) == e.key { // a detached lock may have a new lease
-			b.revoke(ctx, p.Lease)
+			b.discard(ctx, p.Lease, e.TTL)
 		}
 	}
 	return r.ok, err
@@ -169,56 +187,4 @@ func (h *hold) watch(ctx context.Context) error {
 		_, err = h.b.await(ctx, watch{one(h.entry.key), []string{h.entry.key}, now.Revision, true}, longestWatch)
 	}
 	return err
-}
-
-// Attach returns the lock that dlock acquire took with this token.
-func (b *Backend) Attach(ctx context.Context, name, token string, ttl time.Duration) (backend.Hold, error) {
-	s, err := b.load(ctx, name)
-	if err != nil {
-		return nil, err
-	}
-	i := s.find(func(e entry) bool { return e.Held && e.Token == token })
-	switch {
-	case i < 0:
-		return nil, backend.ErrLost
-	case s.entries[i].Owner.Kind == backend.Run:
-		return nil, backend.ErrRunning
-	}
-	h := b.newHold(s, s.entries[i])
-	h.ttl = max(h.ttl, ttl)
-	return h, nil
-}
-
-// Revoke takes the lock away from the holder whose token starts with prefix. It marks the entry of a dlock run, which
-// then stops its command, unless immediately is set.
-func (b *Backend) Revoke(ctx context.Context, name, prefix string, immediately bool) (backend.Holder, error) {
-	k, err := b.keys(name)
-	if err != nil {
-		return backend.Holder{}, err
-	}
-	for {
-		s, err := b.read(ctx, k)
-		if err != nil {
-			return backend.Holder{}, err
-		}
-		e, err := backend.Match(s.holders(), func(e entry) string { return e.Token }, prefix)
-		if err != nil {
-			return backend.Holder{}, err
-		}
-		done, same := e.Revoked && !immediately, unchanged(e.key, e.changed)
-		switch {
-		case done:
-		case immediately || e.Owner.Kind == backend.Detached:
-			done, err = b.evict(ctx, e, same)
-		default:
-			in := e.info
-			in.Revoked = true
-			var r result
-			r, err = b.txn(ctx, txn{Compare: []object{same}, Success: []object{put(e.key, in, e.lease)}})
-			done = r.ok
-		}
-		if done || err != nil && !errors.Is(err, errLease) {
-			return e.show(b.clock.Now()), err
-		}
-	}
 }

@@ -2,29 +2,60 @@ package etcd
 
 import (
 	"context"
-	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/queued"
 )
 
-var (
-	_ backend.Checker   = (*Backend)(nil)
-	_ backend.Counter   = (*Backend)(nil)
-	_ backend.Forgetter = (*Backend)(nil)
+const (
+	batchSize       = 64 // locks in one transaction. Each needs two operations, and etcd allows 128
+	parallelBatches = 4
+	pageSize        = 10_000 // keys in one answer
 )
 
 // Inspect returns the state of locks. Without names, it returns all listed locks.
-func (b *Backend) Inspect(ctx context.Context, names ...string) ([]backend.Status, error) {
-	return backend.InspectEach(ctx, names, b.names, func(name string) (backend.Status, error) {
-		s, err := b.load(ctx, name)
-		if err != nil {
-			return backend.Status{}, err
+func (b *Backend) Inspect(ctx context.Context, names ...string) (_ []backend.Status, err error) {
+	in := queued.Inspection{Names: names, All: len(names) == 0, Size: batchSize, Parallel: parallelBatches, Read: b.inspect}
+	if in.All {
+		if in.Names, err = b.names(ctx); err != nil {
+			return nil, err
 		}
-		return b.status(ctx, s), nil
-	})
+	}
+	return in.Run(ctx)
+}
+
+// inspect reads several locks in one transaction.
+func (b *Backend) inspect(ctx context.Context, names []string) (list []backend.Status, err error) {
+	var t txn
+	locks := make([]keys, len(names))
+	for i, name := range names {
+		if locks[i], err = b.keys(name); err != nil {
+			return nil, err
+		}
+		t.Success = append(t.Success, locks[i].all()...)
+	}
+	r, err := b.txn(ctx, t)
+	if err != nil {
+		return nil, err
+	}
+	for i, k := range locks {
+		s := newState(k, result{pairs: slices.Concat(r.parts[2*i], r.parts[2*i+1])})
+		st := backend.Status{Name: k.name, Err: s.newer}
+		if s.newer == nil {
+			st = b.status(ctx, s)
+		}
+		if period, _, err := decodePeriod(s.period, b.clock.Now()); err != nil {
+			st.Problems = append(st.Problems, err.Error())
+		} else if period.Text != nil {
+			st.Period = &period
+		}
+		list = append(list, st)
+	}
+	return list, nil
 }
 
 // load reads the lock with this name.
@@ -53,117 +84,23 @@ func (b *Backend) status(ctx context.Context, s *state) backend.Status {
 // names returns the names of all locks with a key, sorted.
 func (b *Backend) names(ctx context.Context) ([]string, error) {
 	dir := b.opts.directory()
-	dirs := []string{join(dir, ""), dir + runsSuffix + "/"}
-	r, err := b.txn(ctx, txn{Success: []object{getKeys(below(dirs[0])), getKeys(below(dirs[1]))}})
-	var names []string
-	for _, p := range r.pairs {
-		for _, dir := range dirs {
-			rest, found := strings.CutPrefix(string(p.Key), dir)
-			level, _, _ := strings.Cut(rest, "/")
-			if name, ok := decode(level); found && ok && strings.Count(rest, "/") == 1 {
-				names = append(names, name)
+	names := map[string]bool{}
+	for _, dir := range []string{join(dir, ""), dir + runsSuffix + "/"} {
+		for rest, more := below(dir), true; more; {
+			r, err := b.txn(ctx, txn{Success: []object{{"request_range": rest.with(object{"keys_only": true, "limit": pageSize})}}})
+			if err != nil {
+				return nil, err
+			}
+			for _, p := range r.pairs {
+				level, id, found := strings.Cut(strings.TrimPrefix(string(p.Key), dir), "/")
+				if name, ok := decode(level); found && ok && !strings.Contains(id, "/") {
+					names[name] = true
+				}
+			}
+			if more = len(r.pairs) == pageSize; more {
+				rest.key = string(r.pairs[pageSize-1].Key) + "\x00"
 			}
 		}
 	}
-	slices.Sort(names)
-	return slices.Compact(names), err
-}
-
-// Forget deletes the last run of a free lock.
-func (b *Backend) Forget(ctx context.Context, name string) error {
-	k, err := b.keys(name)
-	if err != nil {
-		return err
-	}
-	for {
-		s, err := b.read(ctx, k)
-		switch {
-		case err != nil:
-			return err
-		case len(s.entries) > 0:
-			return fmt.Errorf("%w: the lock %s is in use", backend.ErrInvalid, name)
-		}
-		r, err := b.txn(ctx, txn{Compare: []object{created(below(k.queue), "LESS", s.revision+1)}, Success: []object{remove(below(k.runs))}})
-		if r.ok || err != nil {
-			return err
-		}
-	}
-}
-
-// serverStatus is the answer to a request for the status of one server.
-type serverStatus struct {
-	Version string
-	Index   uint64 `json:"raftIndex,string"`
-}
-
-func (b *Backend) serverStatus(ctx context.Context) (s serverStatus, err error) {
-	return s, b.call(ctx, "maintenance/status", object{}, &s, false)
-}
-
-// Requests returns the number of writes: the length of the servers' Raft log. etcd does not count all reads.
-func (b *Backend) Requests(ctx context.Context) (uint64, error) {
-	s, err := b.serverStatus(ctx)
-	return s.Index, err
-}
-
-// Check checks the servers of the cluster, and the TTL.
-func (b *Backend) Check(ctx context.Context, ttl time.Duration) []backend.Check {
-	s, err := b.serverStatus(ctx)
-	if err != nil {
-		return []backend.Check{backend.Problem("servers", backend.Fail, "etcdctl endpoint status", "%v", err)}
-	}
-	var list struct{ Members []struct{ IsLearner bool } }
-	if err := b.call(ctx, "cluster/member/list", object{}, &list, false); err != nil {
-		return []backend.Check{backend.Problem("servers", backend.Warn, "etcdctl member list", "the list of servers cannot be read: %v", err)}
-	}
-	voters := 0
-	for _, m := range list.Members {
-		if !m.IsLearner {
-			voters++
-		}
-	}
-	return []backend.Check{checkServers(voters, len(b.opts.Hosts)), checkVersion(s.Version, voters), b.checkLogin(), b.checkTTL(ctx, ttl)}
-}
-
-func checkServers(voters, named int) backend.Check {
-	const check = "servers"
-	switch {
-	case voters == 1:
-		return backend.Problem(check, backend.Warn, "use three servers, which tolerate one failure", "one server: if it fails, no lock can be taken or renewed")
-	case voters%2 == 0:
-		return backend.Problem(check, backend.Warn, "use an odd number of servers", "%d servers tolerate no more failures than %d", voters, voters-1)
-	case named == 1:
-		return backend.Problem(check, backend.Warn, "name more of them in the URL: etcd://HOST1,HOST2,HOST3", "%d servers, and the URL names one", voters)
-	}
-	return backend.Good(check, "%d servers tolerate %d failures", voters, (voters-1)/2)
-}
-
-// checkVersion finds servers with a fault that ends leases: a leader that hung, and was replaced meanwhile, ends leases
-// that the new leader has renewed.
-func checkVersion(version string, voters int) backend.Check {
-	var major, minor, patch int
-	_, _ = fmt.Sscanf(version, "%d.%d.%d", &major, &minor, &patch) // an unknown version is 0
-	if fixed := map[int]int{4: 31, 5: 13}[minor]; voters > 1 && major == 3 && (minor < 4 || patch < fixed) {
-		return backend.Problem("version", backend.Warn, "use 3.4.31, 3.5.13 or newer", "%s: after a change of the leader, the old one may release locks too early", version)
-	}
-	return backend.Good("version", "%s", version)
-}
-
-func (b *Backend) checkLogin() backend.Check {
-	if c := b.client.Load(); c.token == "" || c.token == noLogin {
-		return backend.Problem("login", backend.Warn, "etcdctl auth enable, and a user for locks", "none: everybody with access to etcd can release any lock")
-	}
-	return backend.Good("login", "etcd knows this user")
-}
-
-func (b *Backend) checkTTL(ctx context.Context, ttl time.Duration) backend.Check {
-	l, err := b.grant(ctx, ttl)
-	if err != nil {
-		return backend.Problem("lease", backend.Fail, "etcdctl endpoint health", "%v", err)
-	}
-	b.revoke(ctx, l.id)
-	if l.ttl > ttl {
-		return backend.Problem("lease", backend.Warn, "use a longer --ttl", "a TTL of %v is raised to %v", ttl, l.ttl)
-	}
-	return backend.Good("lease", "a TTL of %v is granted as it is", ttl)
+	return slices.Sorted(maps.Keys(names)), nil
 }

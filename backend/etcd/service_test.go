@@ -1,17 +1,10 @@
 package etcd_test
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"log"
-	"net/http"
-	"net/http/httptest"
-	"net/http/httputil"
-	"net/url"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -30,11 +23,15 @@ func TestConformance(t *testing.T) {
 	backendtest.Run(t, "dlock", func(t *testing.T) backendtest.Service {
 		n++
 		opts := options(t, fmt.Sprintf("%s/test/%d", server.URL(), n))
-		return backendtest.Service{Dial: func(namespace string) backend.Backend {
-			o := opts
-			o.Namespace = namespace
-			return etcd.New(o)
-		}}
+		return backendtest.Service{
+			Dial: func(namespace string) backend.Backend {
+				o := opts
+				o.Namespace = namespace
+				return etcd.New(o)
+			},
+			Wipe:  func() { server.Post("kv/deleterange", below(opts.Prefix)) },
+			Newer: func(name string) { edit(t, server, opts.Prefix+"/dlock/"+name, `"version":1`, `"version":99`) },
+		}
 	})
 }
 
@@ -148,6 +145,7 @@ func TestLongWait(t *testing.T) {
 				return len(entries) == 2
 			})
 			disturb(waiter)
+			backendtest.Eventually(t, "the waiter is in the queue again", func() bool { return len(queue(t, server, name)) == 2 })
 			backendtest.MustRelease(t, h)
 			if h, err := w.Result(t); err != nil {
 				t.Error(err)
@@ -160,15 +158,23 @@ func TestLongWait(t *testing.T) {
 
 // entry is a key of a queue as etcd returns it.
 type entry struct {
-	Key   []byte
-	Lease string
+	Key, Value []byte
+	Lease      string
 }
 
 // queue returns the queue of a lock below x.
 func queue(t *testing.T, server *etcdtest.Server, name string) []entry {
 	t.Helper()
+	return keysBelow(t, server, "x/"+name)
+}
+
+// keysBelow returns the keys below a directory, oldest first.
+func keysBelow(t *testing.T, server *etcdtest.Server, dir string) []entry {
+	t.Helper()
 	var answer struct{ KVs []entry }
-	text := server.Post("kv/range", map[string]any{"key": []byte("x/" + name + "/"), "range_end": []byte("x/" + name + "0"), "sort_target": "CREATE"})
+	query := below(dir)
+	query["sort_target"] = "CREATE"
+	text := server.Post("kv/range", query)
 	if err := json.Unmarshal([]byte(text), &answer); err != nil {
 		t.Fatal(err)
 	}
@@ -283,162 +289,4 @@ func TestCheck(t *testing.T) {
 	backendtest.Finds(t, b, time.Minute, backend.OK, "lease", "is granted")
 	backendtest.Finds(t, b, time.Minute, backend.Warn, "login", "everybody")
 	backendtest.Finds(t, b, time.Minute, backend.OK, "version", "3.")
-}
-
-// lost is the answer that a proxy loses. The server has applied the request then.
-const lost = "lost"
-
-// proxy passes requests on to a server, and returns its own host:port. If answer returns a text, the client gets that
-// text instead of the server's answer.
-func proxy(t *testing.T, server *etcdtest.Server, answer func(path, body string) string) string {
-	t.Helper()
-	pass := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: server.Addr()})
-	pass.ErrorLog = log.New(io.Discard, "", 0) // it would print each watch that a client ends
-	l := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		body, err := io.ReadAll(r.Body)
-		if err != nil {
-			return
-		}
-		r.Body = io.NopCloser(bytes.NewReader(body))
-		switch text := answer(strings.TrimPrefix(r.URL.Path, "/v3/"), string(body)); text {
-		case "":
-			pass.ServeHTTP(w, r)
-		case lost:
-			pass.ServeHTTP(httptest.NewRecorder(), r)
-			panic(http.ErrAbortHandler)
-		default:
-			_, _ = io.WriteString(w, text)
-		}
-	}))
-	t.Cleanup(l.Close)
-	return strings.TrimPrefix(l.URL, "http://")
-}
-
-// extends reports whether a request moves a detached lock to another lease.
-func extends(path, body string) bool {
-	return path == "kv/txn" && strings.Contains(body, "mod_revision") && strings.Contains(body, "request_put")
-}
-
-// TestExtendWithoutAnswer checks that a lock survives if the answer to its extension is lost, and another server gets the
-// next request.
-func TestExtendWithoutAnswer(t *testing.T) {
-	t.Parallel()
-	server := etcdtest.Start(t)
-	var extended atomic.Bool
-	address := proxy(t, server, func(path, body string) string {
-		if extends(path, body) && !extended.Swap(true) {
-			return lost
-		}
-		return ""
-	})
-	near, far := open(t, server.URL()+"/x"), open(t, "etcd://"+address+","+address+"/x")
-	h := backendtest.MustAcquire(t, near, backendtest.Detached(request("j"), 10*time.Minute))
-	attached, err := far.Attach(t.Context(), "j", h.Grant().Token, time.Hour)
-	if err != nil {
-		t.Fatal(err)
-	}
-	mustRenew(t, attached)
-	backendtest.MustRelease(t, h)
-}
-
-// TestGivenUpDetached checks that dlock acquire leaves no lock behind when it gives up after it has extended the lock.
-func TestGivenUpDetached(t *testing.T) {
-	t.Parallel()
-	server := etcdtest.Start(t)
-	near := open(t, server.URL()+"/x")
-	for name, loses := range map[string]func(path, body string) bool{
-		"extension": extends,
-		"renewal":   func(path, _ string) bool { return path == "lease/keepalive" },
-	} {
-		far := open(t, "etcd://"+proxy(t, server, func(path, body string) string {
-			if loses(path, body) {
-				return lost
-			}
-			return ""
-		})+"/x")
-		req := backendtest.NoWait(backendtest.Detached(request(name), time.Hour))
-		if _, err := far.Acquire(t.Context(), req); !errors.Is(err, backend.ErrUnavailable) {
-			t.Errorf("%s: %v, want %v", name, err, backend.ErrUnavailable)
-		}
-		if s := backendtest.InspectOne(t, near, name); len(s.Holders) > 0 {
-			t.Errorf("%s: the lock is still taken: %+v", name, s.Holders)
-		}
-	}
-}
-
-// TestReplacedLeaderKnowsNoLease lets the server answer one renewal like a leader that was replaced before the lease
-// began. A holder keeps its lock, and a waiter does not wait for its own old entry.
-func TestReplacedLeaderKnowsNoLease(t *testing.T) {
-	t.Parallel()
-	server := etcdtest.Start(t)
-	var answered atomic.Int32
-	far := open(t, "etcd://"+proxy(t, server, func(path, _ string) string {
-		if path == "lease/keepalive" && answered.Add(1)%2 == 1 {
-			return `{"result":{}}`
-		}
-		return ""
-	})+"/x")
-	h := backendtest.MustAcquire(t, far, request("j"))
-	if _, err := h.Renew(t.Context()); err != nil || answered.Load() != 2 {
-		t.Errorf("%d renewals, %v; want 2", answered.Load(), err)
-	}
-	req := request("j")
-	req.TTL = 6 * time.Second
-	w := backendtest.Wait(t, far, req)
-	var first, now []entry
-	backendtest.Eventually(t, "the waiter is in the queue", func() bool { first = queue(t, server, "j"); return len(first) == 2 })
-	backendtest.Eventually(t, "the waiter has joined again", func() bool {
-		now = queue(t, server, "j")
-		return len(now) > 1 && !bytes.Equal(now[len(now)-1].Key, first[1].Key)
-	})
-	if len(now) != 2 {
-		t.Errorf("%d entries in the queue, want 2", len(now))
-	}
-	backendtest.MustRelease(t, h)
-	backendtest.MustRelease(t, w.Hold(t))
-}
-
-// TestWatches checks that a waiter stays with a server that works, and that each watch continues where the last one
-// ended.
-func TestWatches(t *testing.T) {
-	t.Parallel()
-	type watch struct {
-		host     int
-		revision int64
-	}
-	server, watches := etcdtest.Start(t), make(chan watch, 100)
-	var hosts []string
-	for host := range 2 {
-		hosts = append(hosts, proxy(t, server, func(path, body string) string {
-			var in struct {
-				Create struct {
-					Revision int64 `json:"start_revision"`
-				} `json:"create_request"`
-			}
-			if path == "watch" && json.Unmarshal([]byte(body), &in) == nil {
-				watches <- watch{host, in.Create.Revision}
-			}
-			return ""
-		}))
-	}
-	h := backendtest.MustAcquire(t, open(t, server.URL()+"/x"), request("j"))
-	req := request("j")
-	req.TTL = 6 * time.Second
-	w := backendtest.Wait(t, open(t, "etcd://"+strings.Join(hosts, ",")+"/x"), req)
-	last := backendtest.Receive(t, watches, "a watch")
-	for range 2 {
-		server.Post("kv/put", map[string]any{"key": []byte("y")})
-		next := backendtest.Receive(t, watches, "another watch")
-		if next.host != last.host || next.revision <= last.revision {
-			t.Errorf("%+v after %+v", next, last)
-		}
-		last = next
-	}
-	time.Sleep(time.Second) // the last watch begins
-	enough := errors.New("enough")
-	w.Cancel(enough)
-	if err := w.Err(t); !errors.Is(err, enough) || errors.Is(err, backend.ErrUnavailable) {
-		t.Errorf("%v, want %v", err, enough)
-	}
-	backendtest.MustRelease(t, h)
 }

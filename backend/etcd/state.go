@@ -1,6 +1,7 @@
 package etcd
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -13,20 +14,28 @@ import (
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/queue"
 	"github.com/dlock/dlock/backend/record"
+	"github.com/dlock/dlock/internal/queued"
 	"github.com/dlock/dlock/internal/text"
 )
 
 // info describes a waiter or a holder. It is the value of its key. Times are on the clock of the server that
 // answered, and only for people.
 type info struct {
+	queued.Format
 	Token string        `json:"token"`
 	Mode  backend.Mode  `json:"mode"`
 	Owner backend.Owner `json:"owner"`
 	TTL   time.Duration `json:"ttl"`
 	Since record.Time   `json:"since"` // when it began to wait, or took the lock
 
-	Held    bool `json:"held,omitempty"` // waiters for slots watch for it
-	Revoked bool `json:"revoked,omitempty"`
+	Held      bool   `json:"held,omitempty"` // waiters for slots watch for it
+	Revoked   bool   `json:"revoked,omitempty"`
+	RevokedBy string `json:"revoked_by,omitempty"`
+}
+
+// run returns the run of a holder. Without a result, it has not ended.
+func (in info) run(ran *backend.Result) record.Run {
+	return record.Run{Host: in.Owner.Host, Start: in.Since, Result: ran, Tracked: true}
 }
 
 // entry is the key of a waiter or holder.
@@ -39,10 +48,12 @@ type entry struct {
 
 // state is a lock at one moment.
 type state struct {
-	keys     keys
-	entries  []entry           // the queue, which starts with the holders
-	runs     []queue.StoredRun // oldest first
-	revision int64
+	keys           keys
+	entries        []entry           // the queue, which starts with the holders
+	runs           []queue.StoredRun // oldest first
+	period         *pair
+	revision, term int64
+	newer          error // set if a later release has written one of the keys
 }
 
 // entryID returns the last level of the key that a process with this lease has, as for etcdctl lock.
@@ -51,12 +62,18 @@ func entryID(lease int64) string { return strconv.FormatInt(lease, 16) }
 // newState interprets the keys of a lock. Like etcdctl, it takes every key directly below the name for a member of
 // the queue.
 func newState(k keys, r result) *state {
-	s := &state{keys: k, revision: r.Revision}
+	s := &state{keys: k, revision: r.Revision, term: r.Term}
 	for _, p := range r.pairs {
 		key := string(p.Key)
+		if key == k.period() {
+			s.period = &p
+			continue
+		}
 		if id, ok := strings.CutPrefix(key, k.runs); ok {
 			run := queue.StoredRun{ID: id, Created: uint64(p.Created)}
-			if json.Unmarshal(p.Value, &run.Run) == nil && run.Run.Start != 0 {
+			if err := json.Unmarshal(p.Value, &run.Run); queued.IsNewer(err) {
+				s.newer = err
+			} else if err == nil && run.Run.Start != 0 {
 				s.runs = append(s.runs, run)
 			}
 			continue
@@ -66,7 +83,11 @@ func newState(k keys, r result) *state {
 			continue
 		}
 		e := entry{id: id, key: key, created: p.Created, changed: p.Changed, lease: p.Lease}
-		if json.Unmarshal(p.Value, &e.info) != nil || e.Token == "" || !e.Mode.Valid() {
+		err := queued.Decode("an entry of the lock", p.Value, &e.info, &e.Format)
+		if queued.IsNewer(err) && bytes.Contains(p.Value, []byte(`"token"`)) { // other programs have versions too
+			s.newer = err
+		}
+		if err != nil || e.Token == "" || !e.Mode.Valid() {
 			e.info = info{Mode: backend.Mode{Kind: backend.Exclusive}, Owner: backend.Owner{Kind: backend.Foreign, Reason: "the key " + key}}
 		}
 		s.entries = append(s.entries, e)
@@ -80,8 +101,14 @@ func newState(k keys, r result) *state {
 func (k keys) all() []object { return []object{get(below(k.queue)), get(below(k.runs))} }
 
 func (b *Backend) read(ctx context.Context, k keys) (*state, error) {
-	r, err := b.txn(ctx, txn{Success: k.all()})
-	return newState(k, r), err
+	return b.readWith(ctx, k, txn{Success: k.all()})
+}
+
+// readWith returns the state that a transaction reads, and refuses a newer format.
+func (b *Backend) readWith(ctx context.Context, k keys, t txn) (*state, error) {
+	r, err := b.txn(ctx, t)
+	s := newState(k, r)
+	return s, cmp.Or(err, s.newer)
 }
 
 // modes returns the queue for package queue.
@@ -96,6 +123,9 @@ func (s *state) modes() []queue.Entry {
 // find returns the index of the entry for which is returns true, or -1.
 func (s *state) find(is func(entry) bool) int { return slices.IndexFunc(s.entries, is) }
 
+// index returns the index of the entry with a key, or -1.
+func (s *state) index(key string) int { return s.find(func(e entry) bool { return e.key == key }) }
+
 // holders returns the entries that hold the lock.
 func (s *state) holders() []entry { return s.entries[:queue.Holders(s.modes())] }
 
@@ -108,7 +138,7 @@ func (s *state) endedRuns() []queue.StoredRun {
 
 // show returns the description of a holder.
 func (e entry) show(now record.Time) backend.Holder {
-	h := backend.Holder{Token: e.Token, Owner: e.Owner, Mode: e.Mode, Fence: uint64(e.created), Held: -1, Revoked: e.Revoked}
+	h := backend.Holder{Token: e.Token, Owner: e.Owner, Mode: e.Mode, Fence: uint64(e.created), Held: -1, Revoked: e.Revoked, Tail: e.Owner.MinHold}
 	if e.Token != "" {
 		h.Held, h.Leased, h.Left = now.Sub(e.Since), true, e.TTL
 	}

@@ -5,10 +5,8 @@ package queued
 import (
 	"encoding/json"
 	"errors"
-	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/record"
 	"github.com/dlock/dlock/internal/stored"
 )
 
@@ -71,12 +69,4 @@ func must(data []byte, err error) []byte {
 		panic(err) // strings and numbers can always be encoded
 	}
 	return data
-}
-
-// clockMargin is how far the clocks of two servers may differ in ordinary use.
-const clockMargin = 5 * time.Second
-
-// InFuture reports whether a run was stored by a clock that has been set back since. It accepts nil.
-func InFuture(run *record.Run, now record.Time) bool {
-	return run != nil && run.Start > now.Add(clockMargin)
 }

@@ -195,3 +195,13 @@ func (s *Server) Ctl(args ...string) *exec.Cmd {
 	c.Env = append(os.Environ(), "ETCDCTL_API=3")
 	return c
 }
+
+// Wipe kills the server, and starts it with the same ports and without its data.
+func (s *Server) Wipe() {
+	s.t.Helper()
+	s.Kill()
+	if err := os.RemoveAll(filepath.Join(s.dir, "data")); err != nil {
+		s.t.Fatal(err)
+	}
+	s.Restart()
+}

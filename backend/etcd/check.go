@@ -1,0 +1,158 @@
+package etcd
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/httpclient"
+	"github.com/dlock/dlock/internal/limited"
+)
+
+// serverStatus is the answer to a request for the status of one server.
+type serverStatus struct {
+	Version string
+	Errors  []string // alarms
+	Index   uint64   `json:"raftIndex,string"`
+}
+
+func (b *Backend) serverStatus(ctx context.Context) (s serverStatus, err error) {
+	return s, b.call(ctx, "maintenance/status", object{}, &s, false)
+}
+
+// Requests returns the number of writes: the length of the servers' Raft log. etcd does not count all reads.
+func (b *Backend) Requests(ctx context.Context) (uint64, error) {
+	s, err := b.serverStatus(ctx)
+	return s.Index, err
+}
+
+// Check checks the servers of the cluster, their database, and the TTL.
+func (b *Backend) Check(ctx context.Context, ttl time.Duration) []backend.Check {
+	s, err := b.serverStatus(ctx)
+	if is(err, "permission denied") { // some versions tell their status only to root
+		var public struct{ Etcdserver string }
+		_ = json.Unmarshal(b.page(ctx, "/version"), &public)
+		s.Version = cmp.Or(public.Etcdserver, "unknown")
+	} else if err != nil {
+		return []backend.Check{backend.Problem("servers", backend.Fail, "etcdctl endpoint status", "%v", err)}
+	}
+	var list struct{ Members []struct{ IsLearner bool } }
+	err = b.call(ctx, "cluster/member/list", object{}, &list, false)
+	voters := 0
+	for _, m := range list.Members {
+		if !m.IsLearner {
+			voters++
+		}
+	}
+	servers := checkServers(voters, len(b.opts.Hosts))
+	if err != nil {
+		servers = backend.Problem("servers", backend.Warn, "etcdctl member list", "the list of servers cannot be read: %v", err)
+	}
+	return []backend.Check{servers, checkVersion(s.Version, voters), b.checkLogin(), b.checkTTL(ctx, ttl), b.checkSpace(ctx, s), b.checkCompaction(ctx)}
+}
+
+// page returns a page that needs no credentials, or nil.
+func (b *Backend) page(ctx context.Context, path string) []byte {
+	ctx, cancel := context.WithTimeout(ctx, answerLimit)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, b.url(int(b.server.Load()%uint32(len(b.opts.Hosts))), path), nil)
+	if err != nil {
+		return nil
+	}
+	resp, err := b.client.Load().usual.Do(req)
+	if err != nil {
+		return nil
+	}
+	body, _ := httpclient.ReadBody(resp, limited.Record)
+	return body
+}
+
+// metric returns the value of a metric without labels, or 0.
+func metric(page []byte, name string) (value float64) {
+	_, rest, _ := bytes.Cut(page, []byte("\n"+name+" "))
+	_, _ = fmt.Fscan(bytes.NewReader(rest), &value)
+	return value
+}
+
+// checkSpace compares the size of the database with its quota, beyond which etcd refuses all writes.
+func (b *Backend) checkSpace(ctx context.Context, s serverStatus) backend.Check {
+	const check, mebibyte, nearlyFull = "space", 1 << 20, 0.8
+	metrics := b.page(ctx, "/metrics")
+	size, quota := metric(metrics, "etcd_mvcc_db_total_size_in_bytes")/mebibyte, metric(metrics, "etcd_server_quota_backend_bytes")/mebibyte
+	switch alarms := strings.Join(s.Errors, " ") + string(b.page(ctx, "/health")); {
+	case strings.Contains(alarms, "NOSPACE"):
+		return backend.Problem(check, backend.Fail, noSpaceHint, "the database is full, so no lock can be taken")
+	case quota <= 0:
+		return backend.Good(check, "no alarm is raised; the server shows no quota")
+	case size >= quota*nearlyFull:
+		return backend.Problem(check, backend.Warn, noSpaceHint, "the database is nearly full: %.1f of %.1f MiB", size, quota)
+	}
+	return backend.Good(check, "the database uses %.1f of %.1f MiB", size, quota)
+}
+
+// manyRevisions is the length of a history that should have been compacted. A new server has had no reason yet.
+const manyRevisions = 1000
+
+// checkCompaction asks for the first revision. By default etcd keeps all, and each run adds at least two.
+func (b *Backend) checkCompaction(ctx context.Context) backend.Check {
+	const check, hint = "compaction", "start etcd with --auto-compaction-retention=1h"
+	r, err := b.txn(ctx, txn{Success: []object{{"request_range": one(b.opts.directory() + runsSuffix + "/").with(object{"revision": 1})}}})
+	switch {
+	case is(err, "has been compacted"):
+		return backend.Good(check, "old revisions have been compacted")
+	case err != nil:
+		return backend.Problem(check, backend.Warn, hint, "the history cannot be read: %v", err)
+	case r.Revision >= manyRevisions:
+		return backend.Problem(check, backend.Warn, hint, "%d revisions were never compacted: the database grows with each run until it is full", r.Revision)
+	}
+	return backend.Good(check, "never compacted so far, with only %d revisions", r.Revision)
+}
+
+func checkServers(voters, named int) backend.Check {
+	const check = "servers"
+	switch {
+	case voters == 1:
+		return backend.Problem(check, backend.Warn, "use three servers, which tolerate one failure", "one server: if it fails, no lock can be taken or renewed")
+	case voters%2 == 0:
+		return backend.Problem(check, backend.Warn, "use an odd number of servers", "%d servers tolerate no more failures than %d", voters, voters-1)
+	case named == 1:
+		return backend.Problem(check, backend.Warn, "name more of them in the URL: etcd://HOST1,HOST2,HOST3", "%d servers, and the URL names one", voters)
+	}
+	return backend.Good(check, "%d servers tolerate %d failures", voters, (voters-1)/2)
+}
+
+// checkVersion finds servers with a fault that ends leases: a leader that hung, and was replaced meanwhile, ends leases
+// that the new leader has renewed.
+func checkVersion(version string, voters int) backend.Check {
+	var major, minor, patch int
+	_, _ = fmt.Sscanf(version, "%d.%d.%d", &major, &minor, &patch) // an unknown version is 0
+	if fixed := map[int]int{4: 31, 5: 13}[minor]; voters > 1 && major == 3 && (minor < 4 || patch < fixed) {
+		return backend.Problem("version", backend.Warn, "use 3.4.31, 3.5.13 or newer", "%s: after a change of the leader, the old one may release locks too early", version)
+	}
+	return backend.Good("version", "%s", version)
+}
+
+func (b *Backend) checkLogin() backend.Check {
+	if c := b.client.Load(); c.token == "" || c.token == noLogin {
+		return backend.Problem("login", backend.Warn, "etcdctl auth enable, and a user for locks", "none: everybody with access to etcd can release any lock")
+	}
+	return backend.Good("login", "etcd knows this user")
+}
+
+func (b *Backend) checkTTL(ctx context.Context, ttl time.Duration) backend.Check {
+	l, err := b.grant(ctx, ttl)
+	if err != nil {
+		return backend.Problem("lease", backend.Fail, "etcdctl endpoint health", "%v", err)
+	}
+	b.revoke(ctx, l.id)
+	if l.ttl > ttl {
+		return backend.Problem("lease", backend.Warn, "use a longer --ttl", "a TTL of %v is raised to %v", ttl, l.ttl)
+	}
+	return backend.Good("lease", "a TTL of %v is granted as it is", ttl)
+}

@@ -1,0 +1,90 @@
+package etcd
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/backend/contend"
+	"github.com/dlock/dlock/internal/queued"
+)
+
+// Attach returns the lock that dlock acquire took with this token.
+func (b *Backend) Attach(ctx context.Context, name, token string, ttl time.Duration) (backend.Hold, error) {
+	s, err := b.load(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	i := s.find(func(e entry) bool { return token != "" && e.Token == token })
+	switch {
+	case i < 0, i >= len(s.holders()):
+		return nil, backend.ErrLost
+	case s.entries[i].Owner.Kind == backend.Run:
+		return nil, backend.ErrRunning
+	case !s.entries[i].Held:
+		return nil, backend.ErrLost
+	}
+	h := b.newHold(s, s.entries[i])
+	h.ttl = max(h.ttl, ttl)
+	return h, nil
+}
+
+// extend returns the lease of a detached lock. Since the TTL of a lease cannot change, a longer one needs a new lease.
+func (h *hold) extend(ctx context.Context) (int64, error) {
+	for {
+		e, _, err := h.read(ctx)
+		if err != nil || h.ttl <= e.TTL {
+			return e.lease, err
+		}
+		if id, err := h.move(ctx, e, h.ttl); id != 0 || err != nil {
+			return id, err
+		}
+	}
+}
+
+// move stores an entry with a new lease, and applies ops in the same step. It returns the lease, or 0 if the entry has changed.
+func (h *hold) move(ctx context.Context, e entry, ttl time.Duration, ops ...object) (int64, error) {
+	l, err := h.b.grant(ctx, ttl)
+	if err != nil {
+		return 0, err
+	}
+	in := e.info
+	in.TTL = l.ttl
+	r, err := h.b.txn(ctx, txn{Compare: []object{unchanged(e.key, e.changed)}, Success: append(ops, put(e.key, in, l.id)), once: true})
+	switch {
+	case err != nil:
+		return 0, err
+	case r.ok:
+		h.b.discard(ctx, e.lease, e.TTL)
+		return l.id, nil
+	}
+	h.b.revoke(ctx, l.id) // no key has it, since the transaction was sent only once
+	return 0, nil
+}
+
+var _ backend.Detacher = (*hold)(nil)
+
+// Detach gives the entry a lease that nobody renews, and remembers how its command ended.
+func (h *hold) Detach(ctx context.Context, left time.Duration, ran *backend.Result) error {
+	if left <= 0 {
+		return h.Release(ctx, ran)
+	}
+	h.stop()
+	err := contend.Release(ctx, func(ctx context.Context) error {
+		for {
+			e, _, err := h.read(ctx)
+			if err != nil || e.Owner.MinHold { // by a request without an answer
+				return err
+			}
+			e.Owner.Kind, e.Owner.MinHold, e.Held, e.Since = backend.Detached, true, true, h.entry.Since
+			if id, err := h.move(ctx, e, left, h.remember(queued.EndedID(e.id), ran)...); id != 0 || err != nil {
+				return err
+			}
+		}
+	})
+	if errors.Is(err, backend.ErrRevoked) {
+		return h.Release(ctx, ran)
+	}
+	return err
+}

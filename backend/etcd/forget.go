@@ -1,0 +1,32 @@
+package etcd
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/dlock/dlock/backend"
+)
+
+// Forget deletes the last run and the period of a free lock.
+func (b *Backend) Forget(ctx context.Context, name string) error {
+	k, err := b.keys(name)
+	if err != nil {
+		return err
+	}
+	for {
+		s, err := b.read(ctx, k)
+		if err == nil {
+			_, _, err = decodePeriod(s.period, 0)
+		}
+		switch {
+		case err != nil:
+			return err
+		case len(s.entries) > 0:
+			return fmt.Errorf("%w: the lock %s is in use", backend.ErrInvalid, name)
+		}
+		r, err := b.txn(ctx, txn{Compare: []object{created(below(k.queue), "LESS", s.revision+1)}, Success: []object{remove(below(k.runs))}})
+		if r.ok || err != nil {
+			return err
+		}
+	}
+}

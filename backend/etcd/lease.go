@@ -1,0 +1,97 @@
+package etcd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/boottime"
+)
+
+// lease is a lease of etcd. etcd deletes the keys of the lease when it ends.
+type lease struct {
+	id   int64
+	ttl  time.Duration
+	sent boottime.Instant // just before the request that created or renewed it
+	term int64            // of the leader at that time
+}
+
+// errLease means that a lease has ended. Another request can succeed with a new one.
+var errLease = errors.New("the lease has ended")
+
+func (l lease) lease() backend.Lease {
+	return backend.Lease{Sent: l.sent, TTL: l.ttl, Every: l.ttl / 3}
+}
+
+// grant creates a lease. etcd knows only whole seconds, and may raise the TTL.
+func (b *Backend) grant(ctx context.Context, ttl time.Duration) (*lease, error) {
+	answer := struct {
+		Header  header
+		ID, TTL int64 `json:",string"`
+	}{}
+	sent := boottime.Now()
+	if err := b.call(ctx, "lease/grant", object{"TTL": int64((ttl + time.Second - 1) / time.Second)}, &answer, false); err != nil {
+		return nil, err
+	}
+	if answer.ID == 0 || answer.TTL <= 0 {
+		return nil, b.unproven()
+	}
+	return &lease{answer.ID, time.Duration(answer.TTL) * time.Second, sent, answer.Header.Term}, nil
+}
+
+// warnIfRaised says once that etcd has not granted the TTL.
+func (b *Backend) warnIfRaised(l *lease, asked time.Duration) {
+	if l.ttl >= asked+time.Second {
+		b.raised.Do(func() {
+			b.opts.Warn(fmt.Sprintf("%s has no leases shorter than %v, so that is the TTL", b.opts.String(), l.ttl))
+		})
+	}
+}
+
+// keepAlive renews a lease. The error is errLease if the leader does not know the lease.
+//
+// A leader that was replaced, and does not know it yet, also answers. The new leader would still end the lease at the
+// old time, or has created a lease that the old one does not know. So the caller must read a key afterwards, which etcd
+// answers only if a majority knows the leader. The renewal counts if both answers have the same term.
+func (b *Backend) keepAlive(ctx context.Context, id int64) (lease, error) {
+	var answer struct {
+		Result *struct {
+			Header header
+			TTL    int64 `json:",string"`
+		}
+	}
+	sent := boottime.Now()
+	err := b.call(ctx, "lease/keepalive", object{"ID": id}, &answer, false)
+	switch {
+	case err != nil:
+		return lease{}, err
+	case answer.Result == nil:
+		return lease{}, b.networkError(io.ErrUnexpectedEOF)
+	case answer.Result.TTL <= 0:
+		return lease{}, errLease
+	}
+	return lease{id, time.Duration(answer.Result.TTL) * time.Second, sent, answer.Result.Header.Term}, nil
+}
+
+// revoke ends a lease and deletes its keys. If this fails, the lease ends after its TTL.
+func (b *Backend) revoke(ctx context.Context, id int64) {
+	_ = b.call(ctx, "lease/revoke", object{"ID": id}, &struct{}{}, false)
+}
+
+// discard ends a lease without keys, but does not wait for that. The write would delay the next holder and the end of this
+// process. If the process ends first, the lease expires, as that of etcdctl lock does. Long leases would pile up.
+func (b *Backend) discard(ctx context.Context, id int64, ttl time.Duration) {
+	const delay, long = 100 * time.Millisecond, 10 * time.Minute
+	if ttl > long {
+		b.revoke(ctx, id)
+		return
+	}
+	time.AfterFunc(delay, func() {
+		if !b.closed.Load() {
+			b.revoke(context.Background(), id)
+		}
+	})
+}

@@ -1,0 +1,60 @@
+package etcd
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/dlock/dlock/backend/contend"
+	"github.com/dlock/dlock/internal/boottime"
+)
+
+// longestWatch limits one watch, in case the connection breaks unnoticed.
+const longestWatch = time.Minute
+
+// Wait waits until an entry ahead of this request changes, and keeps the lease alive.
+func (a *acquisition) Wait(ctx context.Context) error {
+	for a.created != 0 {
+		if left := a.lease.sent.Add(a.lease.ttl / 3).Sub(boottime.Now()); left > 0 && len(a.ahead.keys) == 0 { // they have vanished
+			return contend.Sleep(ctx, min(left, a.memory.Left()))
+		} else if left > 0 {
+			if changed, err := a.b.await(ctx, *a.ahead, min(left, longestWatch)); changed || err != nil {
+				return err
+			}
+		}
+		if changed, err := a.refresh(ctx); changed || err != nil {
+			return err
+		}
+	}
+	return nil // the next try joins the queue
+}
+
+// refresh renews the lease between two watches, and reports whether our entry or one ahead has changed. The next watch
+// begins at the revision of this answer. From an older one, etcd would read all changes since then.
+func (a *acquisition) refresh(ctx context.Context) (bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, a.lease.ttl/3)
+	defer cancel()
+	l, err := a.b.keepAlive(ctx, a.lease.id)
+	if errors.Is(err, errLease) {
+		a.b.revoke(ctx, a.lease.id) // an old leader may have answered. Then our entry would block the next one
+		a.loseEntry()
+		a.lease = nil
+		return false, nil
+	} else if err != nil {
+		return false, err
+	}
+	a.lease = &l
+	r, err := a.b.txn(ctx, txn{Success: []object{getKeys(a.ahead.span), getKeys(one(a.key()))}})
+	if err != nil {
+		return false, err
+	}
+	same := 0
+	for _, p := range r.pairs {
+		if p.Changed <= a.ahead.revision && slices.Contains(a.ahead.keys, string(p.Key)) {
+			same++
+		}
+	}
+	a.ahead.revision = r.Revision
+	return same < len(a.ahead.keys) || len(r.parts[1]) == 0, nil
+}
