@@ -3,12 +3,14 @@ package consul
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/backend/queue"
 	"github.com/dlock/dlock/backend/record"
+	"github.com/dlock/dlock/internal/queued"
 )
 
 // acquisition is one request for a lock. It implements contend.Driver.
@@ -21,6 +23,9 @@ type acquisition struct {
 	session   *session  // nil before the first try, and after it has ended
 	obstacle  *obstacle // what Wait waits for; nil unless a try with this session found the lock busy
 	maybeHeld bool      // a request has taken the lock, or may have done so
+
+	memory  queued.Ahead
+	created uint64 // index that created our latest entry as a waiter, or 0
 }
 
 // Acquire takes the lock, or waits in the queue for it.
@@ -46,7 +51,7 @@ func (a *acquisition) Try(ctx context.Context) (backend.Hold, error) {
 		case err == nil:
 			return h, nil
 		case errors.Is(err, errSession):
-			a.session = nil
+			a.loseSession()
 		case !errors.Is(err, errChanged):
 			return nil, err
 		}
@@ -59,7 +64,7 @@ func (a *acquisition) try(ctx context.Context) (*hold, error) {
 			return nil, err
 		}
 	}
-	if a.req.Mode.Kind == backend.Exclusive && (a.obstacle == nil || a.obstacle.first) {
+	if a.req.Mode.Kind == backend.Exclusive && (a.obstacle == nil || a.obstacle.first) && a.memory.Clear() {
 		h, err := a.takeFree(ctx)
 		if h != nil || err != nil {
 			return h, err
@@ -75,6 +80,9 @@ func (a *acquisition) try(ctx context.Context) (*hold, error) {
 	if e := v.holder(a.req.Token); e != nil {
 		return a.hold(ctx, v, e) // the answer to an earlier request was lost
 	}
+	if err := a.noticeLoss(ctx, v); err != nil {
+		return nil, err
+	}
 	return a.takeTurn(ctx, v)
 }
 
@@ -85,9 +93,20 @@ func (a *acquisition) start(ctx context.Context) (err error) {
 		delay = 0 // without a command, nothing has to be stopped
 	}
 	a.obstacle = nil
+	if a.created != 0 { // join first, which shows whether the lock has vanished
+		a.obstacle = &obstacle{}
+	}
 	a.session, err = a.b.newSession(ctx, a.req.Name, a.req.WaitingTTL(), delay)
+	if err == nil && a.session.ttl > a.req.WaitingTTL() {
+		a.b.raised.Do(func() {
+			a.b.opts.Warn(fmt.Sprintf("%s has no sessions shorter than %v, so that is the TTL", a.b.opts.address(), a.session.ttl))
+		})
+	}
 	return err
 }
+
+// id returns the ID of this request's entry.
+func (a *acquisition) id() string { return entryID(a.req.Token, a.session.id) }
 
 // read reads the lock. If an earlier try found it busy, this request also joins the queue.
 func (a *acquisition) read(ctx context.Context) (*view, error) {
@@ -103,8 +122,8 @@ func (a *acquisition) read(ctx context.Context) (*view, error) {
 // join adds this request to the end of the queue and reads the lock. It returns nil if the request
 // is in the queue already, since the answer to an earlier join was lost.
 func (a *acquisition) join(ctx context.Context) (*view, error) {
-	id := a.session.id
-	r, err := a.b.txn(ctx, checkMissing(a.keys.entry(id)), lock(a.keys.entry(id), id, a.info()),
+	id := a.id()
+	r, err := a.b.txn(ctx, checkMissing(a.keys.entry(id)), lock(a.keys.entry(id), a.session.id, a.info()),
 		put(a.keys.waiting(), id), // a new value each time, see keepOrder
 		readTree(a.keys.queueDir), readTree(a.keys.lockDir))
 	if err != nil || !r.ok {
@@ -115,7 +134,7 @@ func (a *acquisition) join(ctx context.Context) (*view, error) {
 
 // takeTurn takes the lock if it is this request's turn. Otherwise it returns a BusyError.
 func (a *acquisition) takeTurn(ctx context.Context, v *view) (*hold, error) {
-	own, entries := v.entry(a.session.id), v.modes()
+	own, entries := v.entry(a.id()), v.modes()
 	index := v.index(own)
 	if own == nil {
 		index, entries = len(entries), append(entries, queue.Entry{Mode: a.req.Mode})
@@ -126,6 +145,10 @@ func (a *acquisition) takeTurn(ctx context.Context, v *view) (*hold, error) {
 	}
 	if !d.Admitted {
 		return nil, a.busy(ctx, v, d.Ahead, v.ahead(d))
+	}
+	if !a.memory.Clear() {
+		a.obstacle = &obstacle{joined: true}
+		return nil, a.memory.Busy()
 	}
 	in := a.holderInfo()
 	c, err := kindOf(a.req.Mode).take(ctx, a.b, v, a.session, in)
@@ -153,12 +176,13 @@ func (a *acquisition) busy(ctx context.Context, v *view, ahead int, o obstacle) 
 	if a.obstacle == nil { // the holders are shown to people
 		a.b.describeForeign(ctx, holders)
 	}
-	if v.entry(a.session.id) == nil { // the next try joins the queue
+	if v.entry(a.id()) == nil { // the next try joins the queue
 		o = obstacle{}
 	} else {
 		o.joined = true
 	}
 	a.obstacle = &o
+	a.remember(v, holders)
 	return &backend.BusyError{Holders: holders, Ahead: ahead}
 }
 

@@ -3,6 +3,7 @@ package consul
 import (
 	"context"
 	"fmt"
+	"strconv"
 	"time"
 
 	"github.com/hashicorp/consul/api"
@@ -93,4 +94,28 @@ func sessionTTL(server bool, least string, ttl time.Duration) backend.Check {
 		return backend.Good(check, "a TTL of %v is granted, if the servers' session_ttl_min is this agent's, %v", ttl, d)
 	}
 	return backend.Good(check, "a TTL of %v is granted; session_ttl_min is %v", ttl, d)
+}
+
+// Requests returns the number of writes: the length of the servers' Raft log. Consul does not count
+// all reads. Only an agent that is a server knows the number.
+func (b *Backend) Requests(ctx context.Context) (uint64, error) {
+	c, err := b.client()
+	if err != nil {
+		return 0, err
+	}
+	var self struct {
+		Stats struct{ Raft map[string]string }
+	}
+	if _, err := c.Raw().Query("/v1/agent/self", &self, (&api.QueryOptions{}).WithContext(ctx)); err != nil {
+		return 0, b.translate(ctx, c, err)
+	}
+	text, ok := self.Stats.Raft["last_log_index"]
+	if !ok {
+		return 0, fmt.Errorf("%w: the agent is not a server", backend.ErrUnsupported)
+	}
+	n, err := strconv.ParseUint(text, 10, 64)
+	if err != nil {
+		return 0, fmt.Errorf("%w: last_log_index: %w", backend.ErrUnavailable, err)
+	}
+	return n, nil
 }

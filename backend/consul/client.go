@@ -1,17 +1,23 @@
 package consul
 
 import (
+	"bytes"
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
-	"log"
 	"net/http"
-	"sync"
+	"os"
+	"strings"
+	"unicode"
 
 	"github.com/hashicorp/consul/api"
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/record"
+	"github.com/dlock/dlock/internal/httpclient"
+	"github.com/dlock/dlock/internal/limited"
 )
 
 // client sends requests to one agent.
@@ -34,12 +40,31 @@ func forWatcher(ctx context.Context) context.Context {
 	return context.WithValue(ctx, watcherKey{}, true)
 }
 
-// RoundTrip implements http.RoundTripper.
+// keysLimit is the size of the longest list of keys, in bytes. Consul cannot split it into pages.
+const keysLimit = 256 << 20
+
+// RoundTrip implements http.RoundTripper. It limits the size of an answer, which the client library does not.
 func (c connections) RoundTrip(req *http.Request) (*http.Response, error) {
+	pool, limit := c.usual, int64(limited.Record)
 	if req.Context().Value(watcherKey{}) != nil {
-		return c.watchers.RoundTrip(req)
+		pool = c.watchers
 	}
-	return c.usual.RoundTrip(req)
+	if req.URL.Query().Has("keys") {
+		limit = keysLimit
+	}
+	resp, err := pool.RoundTrip(req)
+	if err != nil {
+		return nil, err
+	}
+	body, err := httpclient.ReadBody(resp, limit)
+	if err != nil {
+		return nil, err
+	}
+	if resp.StatusCode/100 == 3 { // the library would drop the status of a transaction
+		return nil, api.StatusError{Code: resp.StatusCode}
+	}
+	resp.Body = io.NopCloser(bytes.NewReader(body))
+	return resp, nil
 }
 
 // CloseIdleConnections closes the connections that no request uses.
@@ -85,13 +110,8 @@ func (b *Backend) refresh(used *client) bool {
 	return b.current.secret != used.secret
 }
 
-// silence discards the standard logger. net/http writes to it when an agent answers a connection
-// without a request, which happens when it has too many connections.
-var silence = sync.OnceFunc(func() { log.SetOutput(io.Discard) })
-
 // newClient returns a client for o. Consul's environment variables supply what o leaves out.
 func newClient(o Options, clock *record.HTTPClock) (*client, error) {
-	silence()
 	c := api.DefaultConfig()
 	u := o.Config
 	for _, f := range []struct {
@@ -112,20 +132,49 @@ func newClient(o Options, clock *record.HTTPClock) (*client, error) {
 	if u.HttpAuth != nil {
 		c.HttpAuth = u.HttpAuth
 	}
-	made, err := api.NewClient(c)
+	var made *api.Client
+	err := readFiles(c)
+	if err == nil {
+		made, err = api.NewClient(c)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: the settings of the Consul client: %s", backend.ErrInvalid, err)
 	}
-	usual := c.HttpClient.Transport.(*http.Transport)             // NewClient has set HttpClient
-	usual.DisableKeepAlives, usual.MaxIdleConnsPerHost = false, 2 // the library keeps no connection to a Unix socket
-	usual.DisableCompression = true                               // it costs the agent more than it saves
+	usual := c.HttpClient.Transport.(*http.Transport) // for a Unix socket, NewClient has replaced it by one that keeps no connection
+	usual.DisableKeepAlives, usual.MaxIdleConnsPerHost, usual.DisableCompression = false, parallelBatches, true
 	all := connections{usual, usual.Clone()}
-	c.HttpClient.Transport = clock.Transport(all)
+	*c.HttpClient = *httpclient.New(clock.Transport(all))
 	secret := c.Token // also that of a token file
 	if c.HttpAuth != nil {
 		secret += "\x00" + c.HttpAuth.Username + "\x00" + c.HttpAuth.Password
 	}
 	return &client{made, all, secret, c.Scheme == "https"}, nil
+}
+
+// readFiles reads the token and the certificates that c needs. The library would read files of any size, and also fail
+// because of certificates that only the job uses.
+func readFiles(c *api.Config) (err error) {
+	if c.TokenFile != "" {
+		data, err := limited.ReadText(c.TokenFile, limited.SmallFile)
+		if err != nil {
+			return fmt.Errorf("token file: %w", err)
+		}
+		c.Token, c.TokenFile = cmp.Or(strings.TrimSpace(string(data)), c.Token), ""
+	}
+	if strings.ContainsFunc(c.Token, unicode.IsControl) {
+		return errors.New("the ACL token has several lines, or a control character")
+	}
+	var o httpclient.Options
+	if c.Scheme == "https" || strings.HasPrefix(c.Address, "https://") {
+		for _, file := range []string{c.TLSConfig.CAFile, c.TLSConfig.CertFile, c.TLSConfig.KeyFile} {
+			if info, err := os.Stat(file); err == nil && info.Size() > limited.ConfigFile {
+				return fmt.Errorf("%s is %w", file, limited.TooLarge(limited.ConfigFile))
+			}
+		}
+		o.TLS, err = api.SetupTLSConfig(&c.TLSConfig)
+	}
+	c.HttpClient = &http.Client{Transport: httpclient.NewTransport(o)}
+	return err
 }
 
 // query returns the options of a read that sees all earlier writes.

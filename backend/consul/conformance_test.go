@@ -1,8 +1,11 @@
 package consul_test
 
 import (
+	"path"
 	"strconv"
 	"testing"
+
+	"github.com/hashicorp/consul/api"
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/backendtest"
@@ -28,8 +31,14 @@ func TestConformance(t *testing.T) {
 			server, n := consultest.Start(t), 0
 			backendtest.Run(t, namespace, func(t *testing.T) backendtest.Service {
 				n++
-				address := server.URL() + "/test/" + strconv.Itoa(n)
-				return backendtest.Service{Dial: func(namespace string) backend.Backend { return open(t, address, namespace) }}
+				root, c := "test/"+strconv.Itoa(n)+"/x", server.Client()
+				return backendtest.Service{
+					Dial: func(namespace string) backend.Backend { return open(t, server.URL()+"/"+root, namespace) },
+					Wipe: func() { apply(t, c, &api.KVTxnOp{Verb: api.KVDeleteTree, Key: root}) },
+					Newer: func(name string) {
+						edit(t, c, path.Join(root, namespace)+".dlock/"+name+"/", `"version":1`, `"version":99`)
+					},
+				}
 			})
 		})
 	}

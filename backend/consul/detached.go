@@ -2,10 +2,14 @@ package consul
 
 import (
 	"context"
+	"errors"
+	"slices"
 	"time"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/internal/boottime"
+	"github.com/dlock/dlock/internal/queued"
 )
 
 // Attach returns the lock that dlock acquire took with this token.
@@ -51,11 +55,14 @@ func (h *hold) renewDetached(ctx context.Context) (backend.Lease, error) {
 		in.Fence = e.fence()
 		var c change
 		if h.ttl > in.TTL {
-			c, err = h.extend(ctx, v, e, &in)
+			c, err = h.move(ctx, v, e, h.ttl, &in)
 		} else {
 			err = h.b.renewSession(ctx, e.session)
-			in.Until = h.b.clock.Now().Add(in.TTL)
+			in.Until = h.b.clock.Now().Add(in.lasts())
 			c.ops = append(c.ops, replace(e.pair, in))
+			if e.legacy && v.exclusive != nil {
+				c.ops = append(c.ops, replace(v.lock, in))
+			}
 		}
 		if err != nil {
 			return backend.Lease{}, err
@@ -70,18 +77,66 @@ func (h *hold) renewDetached(ctx context.Context) (backend.Lease, error) {
 	}
 }
 
-// extend returns the change that moves the lock to a new session, and describes it in in.
-func (h *hold) extend(ctx context.Context, v *view, e *entry, in *info) (change, error) {
-	to, err := h.b.newSession(ctx, h.keys.name, h.ttl, 0)
+// move returns the change that moves the lock to a new session, and describes it in in.
+func (h *hold) move(ctx context.Context, v *view, e *entry, ttl time.Duration, in *info) (change, error) {
+	to, err := h.b.newSession(ctx, h.keys.name, ttl, 0)
 	if err != nil {
 		return change{}, err
 	}
-	in.TTL, in.Delay, in.Until = to.ttl, to.delay, h.b.clock.Now().Add(to.ttl)
+	in.TTL, in.Delay = to.ttl, to.delay
+	in.Until = h.b.clock.Now().Add(in.lasts())
 	c, err := kindOf(e.Mode).move(ctx, h.b, v, e, to, *in)
 	if err != nil {
 		h.b.destroySession(ctx, to.id)
 		return c, err
 	}
+	c.ops = slices.Insert(c.ops, 0, checkUnchanged(e.pair))
 	c.created = append(c.created, to.id)
 	return c, nil
+}
+
+var _ backend.Detacher = (*hold)(nil)
+
+// Detach moves the lock to a session that nobody renews, and remembers how its command ended. Consul ends a session after
+// twice its TTL, so the TTL is half of left.
+func (h *hold) Detach(ctx context.Context, left time.Duration, ran *backend.Result) error {
+	if h.watcher != nil {
+		h.watcher.stop()
+	}
+	return contend.Release(ctx, func(ctx context.Context) error {
+		for {
+			if err := h.detach(ctx, left, ran); !errors.Is(err, errChanged) {
+				return err
+			}
+		}
+	})
+}
+
+func (h *hold) detach(ctx context.Context, left time.Duration, ran *backend.Result) error {
+	v, err := h.b.read(ctx, h.keys, "")
+	if err != nil {
+		return err
+	}
+	e := v.entry(h.id)
+	switch {
+	case e == nil || !v.holds(e) || e.Revoked || v.foreign != "" || left <= 0:
+		return h.release(ctx, ran)
+	case e.Owner.MinHold: // by a request without an answer
+		return nil
+	case e.Mode.Kind == backend.Shared: // the group may keep its session
+		if _, _, err := h.confirm(ctx); err != nil && !errors.Is(err, backend.ErrRevoked) {
+			return err
+		}
+	}
+	in := e.info
+	in.Owner.Kind, in.Owner.MinHold, in.Fence = backend.Detached, true, e.fence()
+	c, err := h.move(ctx, v, e, min(max((left/2+time.Millisecond).Truncate(time.Millisecond), MinTTL), MaxTTL), &in)
+	if err != nil {
+		return err
+	}
+	c.ops = append(c.ops, h.remember(queued.EndedID(h.id), ran)...)
+	if r, err := h.b.apply(ctx, c); err != nil || r.ok {
+		return err
+	}
+	return errChanged
 }

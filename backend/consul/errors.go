@@ -5,15 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
-	"net/url"
 	"regexp"
 	"strings"
 
 	"github.com/hashicorp/consul/api"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/httpclient"
 )
 
 // errSession means that a session has ended. Another request can succeed with a new session.
@@ -42,9 +41,11 @@ func (b *Backend) translate(ctx context.Context, c *client, err error) error {
 // unknownToken is part of Consul's message about a token that does not exist, or no longer does.
 const unknownToken = "ACL not found"
 
-// closed matches the errors of a connection that the agent has closed. The last one comes from net/http if the agent
-// answers before the request, as it does when it has too many connections.
-var closed = regexp.MustCompile(`EOF|connection reset by peer|readLoopPeekFailLocked`)
+// unproven returns the error for an answer that reports a success, but does not show it.
+func (b *Backend) unproven() error {
+	return &backend.ServiceError{Kind: backend.ErrUnavailable, Final: true,
+		Msg: b.opts.address() + " gives an answer that does not match the request; use the address of the Consul agent itself"}
+}
 
 func (o *Options) translate(ctx context.Context, err error) error {
 	if err == nil {
@@ -56,15 +57,9 @@ func (o *Options) translate(ctx context.Context, err error) error {
 	if body, ok := strings.CutPrefix(err.Error(), "Failed request: "); ok { // of a transaction, without the status
 		return o.fromServer(http.StatusInternalServerError, strings.TrimSpace(body), err)
 	}
-	cause := err
-	if u, ok := errors.AsType[*url.Error](err); ok {
-		cause = u.Err // without the URL of the request
-	}
-	op, ok := errors.AsType[*net.OpError](err)
-	e := backend.NetworkError(o.address(), errors.Join(cause, ctx.Err()))
-	e.Err, e.Unchanged = err, ok && op.Op == "dial"
-	if closed.MatchString(cause.Error()) {
-		e.Msg, e.Kind = o.address()+" has closed the connection", backend.ErrNoAnswer
+	e := httpclient.NetworkError(o.address(), err)
+	if ctx.Err() != nil { // err may be the cause of ctx, which can be any error
+		e.Msg, e.Kind = o.address()+" does not answer", backend.ErrNoAnswer
 	}
 	return e
 }
@@ -76,8 +71,8 @@ func (o *Options) fromServer(code int, body string, err error) error {
 		return errSession
 	}
 	address := o.address()
-	text := cmp.Or(strings.ReplaceAll(body, "\n", "; "), http.StatusText(code))
-	e := &backend.ServiceError{Kind: backend.ErrUnavailable, Err: err, Msg: address + ": " + text}
+	e := httpclient.StatusError(address, code, errors.New(cmp.Or(body, http.StatusText(code))))
+	e.Err = err
 	switch {
 	case code == http.StatusUnauthorized, code == http.StatusForbidden, strings.Contains(body, unknownToken), strings.Contains(body, "Permission denied"):
 		e.Kind, e.Final, e.Unchanged = backend.ErrDenied, true, true
@@ -90,9 +85,7 @@ func (o *Options) fromServer(code int, body string, err error) error {
 	case code == http.StatusTooManyRequests, strings.Contains(body, "too many concurrent connections"):
 		e.Unchanged = true
 		e.Msg = address + " has too many connections from this host (http_max_conns_per_client)"
-	case code == http.StatusBadRequest, code == http.StatusRequestEntityTooLarge:
-		e.Final, e.Unchanged = true, true
-	case body == "":
+	case body == "" && code >= http.StatusInternalServerError:
 		e.Msg = fmt.Sprintf("%s: %s; it may have no leader now", address, http.StatusText(code))
 	}
 	return e

@@ -53,7 +53,7 @@ func FuzzView(f *testing.F) {
 				t.Errorf("%q, %q: %+v", entry, lock, h)
 			}
 		}
-		if ours+len(st.Waiters) != len(v.entries) {
+		if st.Err == nil && ours+len(st.Waiters) != len(v.entries) {
 			t.Errorf("%q, %q: %d holders and %d waiters of %d", entry, lock, ours, len(st.Waiters), len(v.entries))
 		}
 		for _, e := range v.entries {

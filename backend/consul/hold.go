@@ -1,6 +1,7 @@
 package consul
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -17,7 +18,8 @@ import (
 type hold struct {
 	b        *Backend
 	keys     keys
-	id       string // of its entry in the queue; without detached, this is also its session
+	id       string // of its entry in the queue
+	session  string // a detached lock may have got another one since
 	info     info
 	ttl      time.Duration // for which Renew extends the lease
 	detached bool
@@ -30,7 +32,7 @@ type hold struct {
 func (b *Backend) newHold(v *view, e *entry) *hold {
 	runs := v.endedRuns()
 	return &hold{
-		b: b, keys: v.keys, id: e.id, info: e.info, ttl: e.TTL, detached: e.Until != 0, older: runs,
+		b: b, keys: v.keys, id: e.id, session: e.session, info: e.info, ttl: e.TTL, detached: e.Until != 0, older: runs,
 		grant: backend.Grant{Token: e.Token, Fence: e.fence(), Last: queue.LastRun(runs).Status(b.clock.Now())},
 	}
 }
@@ -44,7 +46,7 @@ func (h *hold) Renew(ctx context.Context) (backend.Lease, error) {
 		return h.renewDetached(ctx)
 	}
 	s := session{ttl: h.info.TTL, delay: h.info.Delay, renewed: boottime.Now()}
-	err := h.b.renewSession(ctx, h.id)
+	err := h.b.renewSession(ctx, h.session)
 	if err == nil {
 		_, _, err = h.confirm(ctx)
 	}
@@ -63,9 +65,9 @@ func (h *hold) check(ctx context.Context) (*view, *entry, error) {
 	}
 	switch e := v.entry(h.id); {
 	case e == nil || !v.holds(e):
-		return nil, nil, backend.ErrLost
+		return nil, nil, cmp.Or(v.newer, backend.ErrLost)
 	case e.Revoked:
-		return nil, nil, backend.ErrRevoked
+		return nil, nil, backend.RevokedBy(e.RevokedBy)
 	default:
 		return v, e, nil
 	}
@@ -97,8 +99,8 @@ func (h *hold) Release(ctx context.Context, ran *backend.Result) error {
 func (h *hold) release(ctx context.Context, ran *backend.Result) error {
 	if h.info.Mode.Kind == backend.Exclusive && !h.detached {
 		// The key has not changed since the lock was taken, unless it was revoked or overwritten.
-		ops := append(h.remember(ran), checkIndex(h.keys.lock(), h.grant.Fence), remove(h.keys.lock()), remove(h.keys.entry(h.id)))
-		r, err := h.b.apply(ctx, change{ops: ops, obsolete: []string{h.id}})
+		ops := append(h.remember(h.id, ran), checkIndex(h.keys.lock(), h.grant.Fence), remove(h.keys.lock()), remove(h.keys.entry(h.id)))
+		r, err := h.b.apply(ctx, change{ops: ops, obsolete: []string{h.session}})
 		if err != nil || r.ok {
 			return err
 		}
@@ -111,31 +113,34 @@ func (h *hold) release(ctx context.Context, ran *backend.Result) error {
 		e := v.entry(h.id)
 		if e == nil || !v.holds(e) {
 			if !h.detached {
-				h.b.destroySession(ctx, h.id) // the entry may still be in the queue
+				h.b.destroySession(ctx, h.session) // the entry may still be in the queue
 			}
-			return backend.ErrLost
+			return cmp.Or(v.newer, backend.ErrLost)
 		}
 		c, err := kindOf(e.Mode).release(ctx, h.b, v, e)
 		if err != nil {
 			return err
 		}
-		c.ops = append(c.ops, h.remember(ran)...)
+		c.ops = append(c.ops, h.remember(h.id, ran)...)
 		if r, err := h.b.apply(ctx, c); err != nil || r.ok {
 			return err
 		}
 	}
 }
 
-// remember returns the operations that add the result to the run of this holder. If no command ran,
-// they delete the run.
-func (h *hold) remember(ran *backend.Result) []*api.KVTxnOp {
+// remember returns the operations that replace the run of this holder by one with a result and this ID. If no command ran,
+// they only delete the run.
+func (h *hold) remember(id string, ran *backend.Result) (ops []*api.KVTxnOp) {
 	if h.info.Owner.Kind != backend.Run {
 		return nil
 	}
-	if ran == nil {
-		return []*api.KVTxnOp{remove(h.keys.run(h.id))}
+	if ran != nil {
+		run := h.info.run()
+		run.Result = ran
+		ops = append(removeRuns(h.keys, h.older), put(h.keys.run(id), run.After(queue.LastRun(h.older))))
 	}
-	run := h.info.run()
-	run.Result = ran
-	return append(removeRuns(h.keys, h.older), put(h.keys.run(h.id), run.After(queue.LastRun(h.older))))
+	if ran == nil || id != h.id {
+		ops = append(ops, remove(h.keys.run(h.id)))
+	}
+	return ops
 }

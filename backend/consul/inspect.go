@@ -2,67 +2,118 @@ package consul
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/hashicorp/consul/api"
+
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/queue"
 	"github.com/dlock/dlock/backend/record"
+	"github.com/dlock/dlock/internal/queued"
+)
+
+const (
+	mostOps         = 64 // in one transaction
+	parallelBatches = 2
 )
 
 // Inspect returns the state of locks. Without names, it returns all listed locks, and those with problems.
 func (b *Backend) Inspect(ctx context.Context, names ...string) ([]backend.Status, error) {
-	return backend.InspectEach(ctx, names, b.names, func(name string) (s backend.Status, err error) {
-		k, err := b.keys(name)
-		if err != nil {
-			return s, err
+	in := queued.Inspection{Names: names, Size: mostOps / 2, Parallel: parallelBatches}
+	var idle map[string]bool
+	if in.All = len(names) == 0; in.All {
+		var err error
+		if idle, err = b.names(ctx); err != nil {
+			return nil, err
 		}
-		v, err := b.read(ctx, k, "")
-		if err != nil {
-			return s, err
-		}
-		s = v.status(b.clock.Now())
-		b.describeForeign(ctx, s.Holders)
-		return s, nil
-	})
+		in.Names, in.Size = slices.Sorted(maps.Keys(idle)), mostOps
+	}
+	in.Read = func(ctx context.Context, names []string) ([]backend.Status, error) {
+		return b.inspect(ctx, names, idle)
+	}
+	return in.Run(ctx)
 }
 
-// names returns the names of all locks with a key, sorted.
-func (b *Backend) names(ctx context.Context) ([]string, error) {
+// inspect reads several locks. For idle ones, the queue is enough, unless somebody has come since.
+func (b *Backend) inspect(ctx context.Context, names []string, idle map[string]bool) (list []backend.Status, err error) {
+	views := map[string]*view{}
+	if err := b.readMany(ctx, slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !idle[name] }), false, views); err != nil {
+		return nil, err
+	}
+	rest := slices.DeleteFunc(slices.Sorted(slices.Values(names)), func(name string) bool { return idle[name] && len(views[name].entries) == 0 })
+	for batch := range slices.Chunk(slices.Compact(rest), mostOps/2) {
+		if err := b.readMany(ctx, batch, true, views); err != nil {
+			return nil, err
+		}
+	}
+	for _, name := range names {
+		s := views[name].status(b.clock.Now())
+		b.describeForeign(ctx, s.Holders)
+		list = append(list, s)
+	}
+	return list, nil
+}
+
+// readMany reads the queues of different locks in one transaction, and with whole also their other keys.
+func (b *Backend) readMany(ctx context.Context, names []string, whole bool, into map[string]*view) error {
+	if len(names) == 0 {
+		return nil
+	}
+	var locks []keys
+	var ops []*api.KVTxnOp
+	for _, name := range names {
+		k, err := b.keys(name)
+		if err != nil {
+			return err
+		}
+		locks, ops = append(locks, k), append(ops, readTree(k.queueDir))
+		if whole {
+			ops = append(ops, readTree(k.lockDir))
+		}
+	}
+	r, err := b.txn(ctx, ops...)
+	for _, k := range locks {
+		into[k.name] = newView(k, r.pairs)
+	}
+	return err
+}
+
+// names returns all locks with a key, and for each whether it is idle: it lacks the key that every holder needs.
+func (b *Backend) names(ctx context.Context) (map[string]bool, error) {
 	c, err := b.client()
 	if err != nil {
 		return nil, err
 	}
-	var names []string
-	dir := b.opts.directory()
-	for _, d := range []struct {
-		dir     string
-		belongs func(key string) bool
-	}{
-		{strings.TrimPrefix(dir+"/", "/"), func(key string) bool { return key == lockKey }},
-		{dir + queueSuffix + "/", func(key string) bool { return !strings.Contains(key, "/") || strings.HasPrefix(key, runDir) }},
-	} {
-		found, _, err := c.KV().Keys(d.dir, "", query(ctx))
+	idle, dir := map[string]bool{}, b.opts.directory()
+	for _, d := range []struct{ dir, separator, key string }{{dir + queueSuffix + "/", "/", ""}, {join(dir, ""), "", lockKey}} {
+		found, _, err := c.KV().Keys(d.dir, d.separator, query(ctx))
 		if err != nil {
 			return nil, b.translate(ctx, c, err)
 		}
 		for _, key := range found {
 			level, key, _ := strings.Cut(strings.TrimPrefix(key, d.dir), "/")
-			if name, ok := decode(level); ok && d.belongs(key) {
-				names = append(names, name)
+			if name, ok := decode(level); ok && key == d.key {
+				idle[name] = key != lockKey
 			}
 		}
 	}
-	slices.Sort(names)
-	return slices.Compact(names), nil
+	return idle, nil
 }
 
 // status returns the state of the lock.
 func (v *view) status(now record.Time) backend.Status {
+	if v.newer != nil {
+		return backend.Status{Name: v.keys.name, Err: v.newer}
+	}
 	s := backend.Status{Name: v.keys.name, Holders: v.holders(now), Last: queue.LastRun(v.endedRuns()).Status(now)}
 	for _, h := range s.Holders {
 		s.Fence = max(s.Fence, h.Fence)
+	}
+	if p := periodOf(v.period, now); p.Text != nil {
+		s.Period = &p
 	}
 	if v.foreign != "" {
 		s.Problems = []string{v.foreignProblem()}
@@ -79,10 +130,10 @@ func (v *view) status(now record.Time) backend.Status {
 func (v *view) show(e *entry, now record.Time) backend.Holder {
 	h := backend.Holder{
 		Token: e.Token, Owner: e.Owner, Mode: e.Mode, Fence: e.fence(), Revoked: e.Revoked, Held: now.Sub(e.Since), Leased: true, Left: e.TTL,
-		Extra: e.TTL + e.Delay,
+		Extra: 2*e.TTL - e.lasts() + e.Delay, Tail: e.Owner.MinHold,
 	}
 	if e.Until != 0 { // on the clock of the agent that the renewing process used
-		h.Left = min(max(time.Millisecond, e.Until.Sub(now)), e.TTL)
+		h.Left = min(max(time.Millisecond, e.Until.Sub(now)), e.lasts())
 	}
 	return h
 }

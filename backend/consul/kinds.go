@@ -44,6 +44,9 @@ type exclusive struct{}
 func (exclusive) holds(v *view, e *entry) bool { return v.lock != nil && v.lock.Session == e.session }
 
 func (exclusive) take(_ context.Context, _ *Backend, v *view, s *session, in info) (change, error) {
+	if v.lock != nil && v.lock.Session == s.id { // a holder of the first release has passed it on
+		return change{ops: []*api.KVTxnOp{checkUnchanged(v.lock), lock(v.lock.Key, s.id, in)}}, nil
+	}
 	ops, err := v.checkFree(s)
 	return change{ops: append(ops, lock(v.keys.lock(), s.id, in))}, err
 }
@@ -66,6 +69,14 @@ func (exclusive) move(_ context.Context, _ *Backend, v *view, e *entry, to *sess
 // relock passes a key from one session to another.
 func relock(key, from, to string, v any) []*api.KVTxnOp {
 	return []*api.KVTxnOp{unlock(key, from, v), lock(key, to, v)}
+}
+
+// checkLock returns an operation that fails if the lock's key has changed.
+func (v *view) checkLock() *api.KVTxnOp {
+	if v.lock == nil {
+		return checkMissing(v.keys.lock())
+	}
+	return checkUnchanged(v.lock)
 }
 
 // checkFree returns operations that fail unless the lock is free.
@@ -101,7 +112,7 @@ func (shared) take(ctx context.Context, b *Backend, v *view, s *session, in info
 	if g.Ended {
 		return change{}, errTaken
 	}
-	g.Members[in.Token] = member{s.ttl, s.delay}
+	g.Members[in.Token] = member{TTL: s.ttl, Delay: s.delay}
 	return b.replaceGroup(ctx, v, s, g)
 }
 
@@ -124,7 +135,7 @@ func (shared) release(ctx context.Context, b *Backend, v *view, e *entry) (chang
 
 func (shared) move(ctx context.Context, b *Backend, v *view, e *entry, to *session, in info) (change, error) {
 	g := v.liveGroup()
-	g.Members[e.Token] = member{to.ttl, to.delay}
+	g.Members[e.Token] = member{to.ttl, to.delay, g.Members[e.Token].unknown}
 	c, err := b.replaceGroup(ctx, v, nil, g)
 	c.ops, c.obsolete = append(c.ops, relock(e.pair.Key, e.session, to.id, in)...), append(c.obsolete, e.session)
 	return c, err
@@ -135,7 +146,9 @@ func (v *view) liveGroup() group {
 	g := *v.group
 	g.Members = maps.Clone(g.Members)
 	maps.DeleteFunc(g.Members, func(token string, m member) bool {
-		crashed := v.find(func(e *entry) bool { return e.Token == token }) == nil
+		e := v.find(func(e *entry) bool { return e.Token == token })
+		g.legacy = g.legacy || e != nil && e.legacy
+		crashed := e == nil && v.newer == nil // the entries of a later release are unknown
 		if crashed {
 			g.CrashDelay = max(g.CrashDelay, m.Delay)
 		}

@@ -1,15 +1,12 @@
 package consul
 
 import (
-	"context"
 	"encoding/json"
-	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/hashicorp/consul/api"
 
-	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/queue"
 	"github.com/dlock/dlock/backend/record"
 )
@@ -18,20 +15,23 @@ import (
 // without a result, and the transaction that releases it adds the result. No session locks the key,
 // so it stays after a crash.
 
-// parseRuns returns the runs that pairs contain, except that of one holder.
-func parseRuns(k keys, pairs []*api.KVPair, except string) (runs []queue.StoredRun) {
+// setRuns reads the runs that pairs contain, except that of one holder.
+func (v *view) setRuns(pairs []*api.KVPair, except string) {
+	v.runs = nil
+	dir := v.keys.run("")
 	for _, p := range pairs {
-		id, ok := strings.CutPrefix(p.Key, k.run(""))
+		id, ok := strings.CutPrefix(p.Key, dir)
 		r := queue.StoredRun{ID: id, Created: p.CreateIndex}
-		if ok && id != except && json.Unmarshal(p.Value, &r.Run) == nil && r.Run.Start != 0 {
-			runs = append(runs, r)
+		if ok && id != except && v.decoded(json.Unmarshal(p.Value, &r.Run)) && r.Run.Start != 0 {
+			v.runs = append(v.runs, r)
 		}
 	}
-	return runs
 }
 
 // run returns the run of a new holder.
-func (in info) run() record.Run { return record.Run{Host: in.Owner.Host, Start: in.Since} }
+func (in info) run() record.Run {
+	return record.Run{Host: in.Owner.Host, Start: in.Since, Tracked: true}
+}
 
 // endedRuns returns the runs whose holders no longer have the lock, oldest first.
 func (v *view) endedRuns() []queue.StoredRun {
@@ -52,31 +52,4 @@ func removeRuns(k keys, runs []queue.StoredRun) (ops []*api.KVTxnOp) {
 		ops = append(ops, remove(k.run(r.ID)))
 	}
 	return ops
-}
-
-// Forget deletes the last run of a free lock.
-func (b *Backend) Forget(ctx context.Context, name string) error {
-	k, err := b.keys(name)
-	if err != nil {
-		return err
-	}
-	for {
-		v, err := b.read(ctx, k, "")
-		if err != nil {
-			return err
-		}
-		if len(v.holders(0))+len(v.entries) > 0 {
-			return fmt.Errorf("%w: the lock %s is in use", backend.ErrInvalid, name)
-		}
-		ops := removeRuns(k, v.runs)
-		if v.waiting != nil {
-			ops = append(ops, checkUnchanged(v.waiting), remove(v.waiting.Key))
-		}
-		if len(ops) == 0 {
-			return nil
-		}
-		if _, err := b.txn(ctx, ops...); err != nil {
-			return err
-		}
-	}
 }

@@ -1,7 +1,7 @@
 package consul
 
 import (
-	"os"
+	"fmt"
 	"strings"
 
 	"github.com/hashicorp/consul/api"
@@ -37,6 +37,11 @@ func Open(raw string, s backend.Settings) (backend.Backend, error) {
 		return nil, err
 	}
 	opts.Namespace, opts.Warn, opts.Reload = s.NamespaceBelow(opts.Prefix), s.Warn, backend.Reload(s, ParseURL)
+	for _, l := range opts.scopes() {
+		if opts.Config.Address != "" && l.Source != "URL" && s.Warn != nil {
+			s.Warn(fmt.Sprintf("%s selects the %s %q; put it into the URL, so that all hosts use the same lock", l.Source, l.What, l.Value))
+		}
+	}
 	return New(opts), nil
 }
 
@@ -91,18 +96,9 @@ func (o *Options) path(path string) error {
 
 // address returns the URL without secrets.
 func (o *Options) address() string {
-	a := backend.Address{Scheme: "consul", Hosts: []string{o.Config.Address}}
+	a := backend.Address{Scheme: "consul", Hosts: []string{o.agent().Value}}
 	if o.Config.Scheme == "https" {
 		a.Scheme = "consuls"
-	}
-	if o.Config.Address == "" {
-		a.Hosts[0] = "127.0.0.1:8500"
-		if env := os.Getenv(api.HTTPAddrEnvName); env != "" {
-			if _, rest, ok := strings.Cut(env, "://"); ok {
-				env = rest
-			}
-			a.Hosts[0] = env[strings.LastIndexByte(env, '@')+1:]
-		}
 	}
 	if o.Prefix != "" {
 		a.Path = "/" + o.Prefix

@@ -32,7 +32,7 @@ func (b *Backend) Revoke(ctx context.Context, name, prefix string, immediately b
 		if e.Revoked && !immediately {
 			return shown, nil
 		}
-		c := markRevoked(v, e)
+		c := markRevoked(v, e, backend.Revoker(ctx))
 		if immediately || e.Owner.Kind == backend.Detached {
 			c, err = kindOf(e.Mode).release(ctx, b, v, e)
 		}
@@ -47,9 +47,9 @@ func (b *Backend) Revoke(ctx context.Context, name, prefix string, immediately b
 
 // markRevoked returns the change that tells a dlock run to stop. An exclusive holder watches the
 // lock's key, so that must change too.
-func markRevoked(v *view, e *entry) (c change) {
+func markRevoked(v *view, e *entry, by string) (c change) {
 	in := e.info
-	in.Revoked, in.Fence = true, e.fence()
+	in.Revoked, in.RevokedBy, in.Fence = true, by, e.fence()
 	c.ops = append(c.ops, replace(e.pair, in))
 	if v.exclusive != nil {
 		c.ops = append(c.ops, replace(v.lock, in))

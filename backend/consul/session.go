@@ -3,7 +3,6 @@ package consul
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net/http"
 	"strings"
 	"time"
@@ -54,14 +53,14 @@ func (b *Backend) newSession(ctx context.Context, name string, ttl, delay time.D
 			"LockDelay": delay.String(), "NodeChecks": []string{},
 		}, &made, writing(ctx))
 		if least := leastTTL(err); least > ttl {
-			b.raised.Do(func() {
-				b.opts.Warn(fmt.Sprintf("%s has no sessions shorter than %v, so that is the TTL", b.opts.address(), least))
-			})
 			ttl = least
 			continue
 		}
 		if err != nil {
 			return nil, b.translate(ctx, c, err)
+		}
+		if made.ID == "" {
+			return nil, b.unproven()
 		}
 		b.accepted.Store(true)
 		return &session{id: made.ID, ttl: ttl, delay: delay, renewed: sent}, nil
@@ -90,10 +89,14 @@ func (b *Backend) renewSession(ctx context.Context, id string) error {
 	if err != nil {
 		return err
 	}
+	var renewed []struct{ ID string }
 	// Session().Renew would drop the reason of an error.
-	_, err = c.Raw().Write("/v1/session/renew/"+id, nil, nil, writing(ctx))
+	_, err = c.Raw().Write("/v1/session/renew/"+id, nil, &renewed, writing(ctx))
 	if status, ok := errors.AsType[api.StatusError](err); ok && status.Code == http.StatusNotFound {
 		return backend.ErrLost
+	}
+	if err == nil && (len(renewed) != 1 || renewed[0].ID != id) {
+		return b.unproven()
 	}
 	return b.translate(ctx, c, err)
 }

@@ -44,11 +44,7 @@ func (slots) take(_ context.Context, _ *Backend, v *view, s *session, in info) (
 	}
 	// The command of the last exclusive holder may still be stopping. Consul applies the lock-delay
 	// only to requests that lock the key, so this one locks and unlocks it.
-	check := checkMissing(v.keys.lock())
-	if v.lock != nil {
-		check = checkUnchanged(v.lock)
-	}
-	return change{ops: append(ops, check, lock(v.keys.lock(), s.id, sem), unlock(v.keys.lock(), s.id, sem))}, nil
+	return change{ops: append(ops, v.checkLock(), lock(v.keys.lock(), s.id, sem), unlock(v.keys.lock(), s.id, sem))}, nil
 }
 
 func (slots) release(_ context.Context, _ *Backend, v *view, e *entry) (change, error) {

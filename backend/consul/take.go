@@ -10,17 +10,18 @@ import (
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/queue"
 	"github.com/dlock/dlock/internal/boottime"
+	"github.com/dlock/dlock/internal/queued"
 )
 
 // takeFree takes an exclusive lock in one request if it is free and nobody is ahead in the queue.
 // Otherwise it returns nil.
 func (a *acquisition) takeFree(ctx context.Context) (*hold, error) {
-	ahead := a.keys.waiting()
+	first := []*api.KVTxnOp{checkMissing(a.keys.waiting())}
 	if a.obstacle != nil {
-		ahead = a.obstacle.keys[0].Key
+		first = []*api.KVTxnOp{checkMissing(a.obstacle.keys[0].Key), checkExists(a.keys.entry(a.id()))} // else both may have vanished
 	}
 	in := a.holderInfo()
-	r, err := a.take(ctx, change{ops: []*api.KVTxnOp{checkMissing(ahead), checkMissing(a.keys.lock()), lock(a.keys.lock(), a.session.id, in)}}, in)
+	r, err := a.take(ctx, change{ops: append(first, checkMissing(a.keys.lock()), lock(a.keys.lock(), a.session.id, in))}, in)
 	if err != nil || !r.ok {
 		return nil, err
 	}
@@ -45,8 +46,8 @@ func (a *acquisition) holderInfo() info {
 // take makes a change that takes the lock. The same transaction marks this request as a holder in
 // the queue, reads the last runs and stores the new one.
 func (a *acquisition) take(ctx context.Context, c change, in info) (result, error) {
-	id := a.session.id
-	c.ops = append(c.ops, lock(a.keys.entry(id), id, in), readTree(a.keys.run("")))
+	id := a.id()
+	c.ops = append(c.ops, lock(a.keys.entry(id), a.session.id, in), readTree(a.keys.run("")))
 	if a.req.Owner.Kind == backend.Run {
 		c.ops = append(c.ops, put(a.keys.run(id), in.run()))
 	}
@@ -60,10 +61,13 @@ func (a *acquisition) take(ctx context.Context, c change, in info) (result, erro
 // taken returns the lock after the transaction that took it. The answer is r, and the state before
 // it is v.
 func (a *acquisition) taken(ctx context.Context, v *view, in info, r result) (*hold, error) {
-	id := a.session.id
+	id := a.id()
 	v.lock = r.last(a.keys.lock())
-	v.runs = parseRuns(a.keys, r.pairs, id) // another holder may have come and gone since v was read
-	return a.hold(ctx, v, &entry{info: in, id: id, session: id, pair: r.last(a.keys.entry(id))})
+	v.setRuns(r.pairs, id) // another holder may have come and gone since v was read
+	if v.newer != nil {
+		return nil, v.newer
+	}
+	return a.hold(ctx, v, &entry{info: in, id: id, session: a.session.id, pair: r.last(a.keys.entry(id))})
 }
 
 // hold returns the lock that e holds according to v.
@@ -86,6 +90,9 @@ func (a *acquisition) hold(ctx context.Context, v *view, e *entry) (*hold, error
 	if old := queue.OutdatedRuns(h.older); len(old) > 0 { // after crashes
 		_, _ = a.b.txn(ctx, removeRuns(a.keys, old)...)
 	}
+	for _, r := range queued.RepairRuns(h.older, a.b.clock.Now()) {
+		_, _ = a.b.txn(ctx, checkExists(a.keys.run(r.ID)), put(a.keys.run(r.ID), r.Run))
+	}
 	if !h.detached {
 		h.watcher = h.watch()
 	}
@@ -95,7 +102,7 @@ func (a *acquisition) hold(ctx context.Context, v *view, e *entry) (*hold, error
 // lease returns the lease of h. It sends no request if the session of this request is long enough.
 func (a *acquisition) lease(ctx context.Context, v *view, h *hold) (backend.Lease, error) {
 	late := a.session.renewed.Add(a.session.lease().TTL * 2 / 3) // Wait should have renewed the session before
-	if h.id != a.session.id || a.req.TTL > a.session.ttl || boottime.Now() > late {
+	if h.id != a.id() || a.req.TTL > a.session.ttl || boottime.Now() > late {
 		return h.Renew(ctx)
 	}
 	if h.info.Mode.Kind == backend.Shared { // the group's session must last as long

@@ -2,11 +2,8 @@ package consul
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
 	"net/http"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -14,6 +11,7 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/internal/boottime"
+	"github.com/dlock/dlock/internal/queued"
 )
 
 // result is the answer to a transaction.
@@ -64,7 +62,21 @@ func (b *Backend) txn(ctx context.Context, ops ...*api.KVTxnOp) (result, error) 
 			r.pairs = append(r.pairs, res.KV)
 		}
 	}
+	if ok && !r.shows(ops) {
+		return result{}, b.unproven()
+	}
 	return r, nil
+}
+
+// shows reports whether the answer contains each key that ops have written, and the session that has locked it.
+func (r result) shows(ops []*api.KVTxnOp) bool {
+	for _, o := range ops {
+		written := func(p *api.KVPair) bool { return p.Key == o.Key && (o.Verb != api.KVLock || p.Session == o.Session) }
+		if (o.Verb == api.KVLock || o.Verb == api.KVCAS) && !slices.ContainsFunc(r.pairs, written) {
+			return false
+		}
+	}
+	return true
 }
 
 // change is a transaction that takes, moves or releases a lock.
@@ -98,6 +110,8 @@ func checkMissing(key string) *api.KVTxnOp {
 	return &api.KVTxnOp{Verb: api.KVCheckNotExists, Key: key}
 }
 
+func checkExists(key string) *api.KVTxnOp { return &api.KVTxnOp{Verb: api.KVGet, Key: key} }
+
 func checkUnchanged(p *api.KVPair) *api.KVTxnOp { return checkIndex(p.Key, p.ModifyIndex) }
 
 // checkIndex fails unless the key exists and index is its last change.
@@ -130,14 +144,15 @@ func unlock(key, session string, v any) *api.KVTxnOp {
 
 func storing(verb api.KVOp, key string, v any) *api.KVTxnOp {
 	o := &api.KVTxnOp{Verb: verb, Key: key, Flags: api.LockFlagValue}
-	if _, ok := v.(semaphore); ok {
+	switch value := v.(type) {
+	case semaphore:
 		o.Flags = api.SemaphoreFlagValue
+	case info:
+		v = value.encoded()
+	case group:
+		v = value.encoded()
 	}
-	data, err := json.Marshal(v)
-	if err != nil {
-		panic(err) // no type that is stored can fail
-	}
-	o.Value = data
+	o.Value = queued.Encode(v)
 	return o
 }
 
@@ -171,33 +186,4 @@ func (b *Backend) awaitKeys(ctx context.Context, prefix string, index uint64, d 
 		}
 		q.WaitIndex = max(1, meta.LastIndex)
 	}
-}
-
-var (
-	_ backend.Counter   = (*Backend)(nil)
-	_ backend.Forgetter = (*Backend)(nil)
-)
-
-// Requests returns the number of writes: the length of the servers' Raft log. Consul does not count
-// all reads. Only an agent that is a server knows the number.
-func (b *Backend) Requests(ctx context.Context) (uint64, error) {
-	c, err := b.client()
-	if err != nil {
-		return 0, err
-	}
-	var self struct {
-		Stats struct{ Raft map[string]string }
-	}
-	if _, err := c.Raw().Query("/v1/agent/self", &self, (&api.QueryOptions{}).WithContext(ctx)); err != nil {
-		return 0, b.translate(ctx, c, err)
-	}
-	text, ok := self.Stats.Raft["last_log_index"]
-	if !ok {
-		return 0, fmt.Errorf("%w: the agent is not a server", backend.ErrUnsupported)
-	}
-	n, err := strconv.ParseUint(text, 10, 64)
-	if err != nil {
-		return 0, fmt.Errorf("%w: last_log_index: %w", backend.ErrUnavailable, err)
-	}
-	return n, nil
 }

@@ -1,6 +1,7 @@
 package consul
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/queue"
+	"github.com/dlock/dlock/internal/queued"
 	"github.com/dlock/dlock/internal/text"
 )
 
@@ -20,6 +22,7 @@ type view struct {
 	keys    keys
 	entries []*entry // the queue, which starts with the holders
 	waiting *api.KVPair
+	period  *api.KVPair
 	runs    []queue.StoredRun
 
 	lock        *api.KVPair // the lock's key, or nil
@@ -28,12 +31,13 @@ type view struct {
 	semaphore   *semaphore  // its value if slots are used
 	slotHolders map[string]*api.KVPair
 	foreign     string // a key that dlock would have to overwrite, but that does not belong to a lock
+	newer       error  // set if a later release has written one of the keys
 }
 
 // entry is the key of a waiter or holder in the queue.
 type entry struct {
 	info
-	id      string // see keys.entry
+	id      string // see entryID
 	session string
 	pair    *api.KVPair
 }
@@ -66,7 +70,8 @@ func newView(k keys, pairs []*api.KVPair) *view {
 			v.slotHolders[name] = p
 		}
 	}
-	v.runs = parseRuns(k, pairs, "")
+	v.setRuns(pairs, "")
+	v.completeHolder()
 	crashed, _ := v.slots()
 	for _, id := range crashed {
 		if others[id] {
@@ -80,14 +85,22 @@ func newView(k keys, pairs []*api.KVPair) *view {
 }
 
 func (v *view) addQueueKey(id string, p *api.KVPair) {
-	if id == waitingKey {
+	switch e := (&entry{id: id, session: p.Session, pair: p}); {
+	case id == waitingKey:
 		v.waiting = p
-		return
-	}
-	e := &entry{id: id, session: p.Session, pair: p}
-	if p.Session != "" && json.Unmarshal(p.Value, &e.info) == nil && e.Token != "" {
+	case id == periodKey:
+		v.period = p
+	case p.Session != "" && v.decoded(e.decode(p.Value)) && e.Token != "":
 		v.entries = append(v.entries, e)
 	}
+}
+
+// decoded reports whether a value was decoded without an error, and notes a newer format.
+func (v *view) decoded(err error) bool {
+	if queued.IsNewer(err) {
+		v.newer = err
+	}
+	return err == nil
 }
 
 // setLock interprets the lock's key. Its flags show whether it belongs to a lock, as for api.Lock.
@@ -102,20 +115,17 @@ func (v *view) setLock(p *api.KVPair) {
 	case p.Flags != api.LockFlagValue:
 		v.foreign = p.Key
 	case p.Session == "":
-	case json.Unmarshal(p.Value, &g) == nil && g.Shared:
-		if g.Members == nil {
-			g.Members = map[string]member{}
-		}
+	case bytes.Contains(p.Value, []byte(`"members"`)) && v.decoded(g.decode(p.Value)) && g.Shared: // other programs have versions too
 		v.group = &g
-	case json.Unmarshal(p.Value, &in) == nil && in.Token != "":
+	case bytes.Contains(p.Value, []byte(`"token"`)) && v.decoded(in.decode(p.Value)) && in.Token != "":
 		v.exclusive = &in
 	}
 }
 
-// refuseForeign returns an error if taking the lock would overwrite data of another program.
+// refuseForeign returns an error if taking the lock would overwrite data of another program, or of a later release.
 func (v *view) refuseForeign() error {
 	if v.foreign == "" {
-		return nil
+		return v.newer
 	}
 	return fmt.Errorf("%w: %s", backend.ErrInvalid, v.foreignProblem())
 }

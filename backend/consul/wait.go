@@ -25,8 +25,8 @@ const (
 type obstacle struct {
 	joined bool // the waiter is in the queue; if not, there is nothing to wait for
 
-	// The waiter waits until one of keys is deleted, or also until one is changed. All of them are
-	// below prefix. Without keys, it tries again after delayPoll.
+	// The waiter waits until one of keys is deleted or gets another session, or also until one is changed. All of
+	// them are below prefix. Without keys, it tries again after delayPoll.
 	prefix  string
 	keys    []*api.KVPair
 	changes bool
@@ -62,7 +62,7 @@ func (v *view) outside() obstacle {
 func (o obstacle) gone(found api.KVPairs) bool {
 	return slices.ContainsFunc(o.keys, func(old *api.KVPair) bool {
 		return !slices.ContainsFunc(found, func(p *api.KVPair) bool {
-			return p.Key == old.Key && (p.ModifyIndex == old.ModifyIndex || !o.changes)
+			return p.Key == old.Key && p.Session == old.Session && (p.ModifyIndex == old.ModifyIndex || !o.changes)
 		})
 	})
 }
@@ -83,7 +83,7 @@ func (a *acquisition) Wait(ctx context.Context) error {
 	}
 	err := a.wait(ctx)
 	if errors.Is(err, backend.ErrLost) {
-		a.session = nil
+		a.loseSession()
 		return nil
 	}
 	return err
@@ -99,7 +99,7 @@ func (a *acquisition) wait(ctx context.Context) error {
 			continue
 		}
 		if len(a.obstacle.keys) == 0 {
-			return contend.Sleep(ctx, delayPoll)
+			return contend.Sleep(ctx, max(delayPoll, min(a.memory.Left(), renewal.Sub(boottime.Now()))))
 		}
 		gone, err := a.b.awaitKeys(ctx, a.obstacle.prefix, a.obstacle.index(), min(longestQuery, renewal.Sub(boottime.Now())), a.obstacle.gone)
 		if gone || err != nil {
@@ -134,53 +134,4 @@ func (v *view) keepOrder(own *entry) []*api.KVTxnOp {
 		return []*api.KVTxnOp{checkUnchanged(v.waiting)}
 	}
 	return nil
-}
-
-// watchedLeast is the shortest blocking query of a holder.
-const watchedLeast = 10 * time.Second
-
-// watcher reports the loss of a lock.
-type watcher struct {
-	lost chan error
-	stop context.CancelFunc
-}
-
-// Lost returns a channel that delivers an error when the lock is lost or revoked.
-func (h *hold) Lost() <-chan error {
-	if h.watcher == nil {
-		return nil
-	}
-	return h.watcher.lost
-}
-
-// watch starts to watch the lock.
-func (h *hold) watch() *watcher {
-	ctx, stop := context.WithCancel(forWatcher(context.Background()))
-	w := &watcher{make(chan error, 2), stop}
-	d := max(h.info.TTL, watchedLeast)
-	go contend.ReportLoss(ctx, w.lost, func(ctx context.Context) error {
-		v, e, err := h.check(ctx)
-		if err != nil {
-			return err
-		}
-		p := e.pair
-		if e.Mode.Kind == backend.Exclusive {
-			p = v.lock
-		}
-		o := obstacle{keys: []*api.KVPair{p}, changes: true}
-		_, err = h.b.awaitKeys(ctx, p.Key, p.ModifyIndex, d, o.gone)
-		return err
-	})
-	if h.info.Mode.Kind == backend.Shared {
-		// When the session of the group ends, all members lose the lock. Its key would change with
-		// each member that comes or goes.
-		go contend.ReportLoss(ctx, w.lost, func(ctx context.Context) error {
-			v, _, err := h.check(ctx)
-			if err != nil {
-				return err
-			}
-			return h.b.awaitSessionEnd(ctx, v.lock.Session, d)
-		})
-	}
-	return w
 }

@@ -212,3 +212,13 @@ func Program(t testing.TB) string {
 		return daemon.Build(path, "consul", "github.com/hashicorp/consul")
 	})
 }
+
+// Wipe kills the server, and starts it with the same ports and without its data.
+func (s *Server) Wipe() {
+	s.t.Helper()
+	s.Kill()
+	if err := os.RemoveAll(filepath.Join(s.Dir, "data")); err != nil {
+		s.t.Fatal(err)
+	}
+	s.Restart()
+}

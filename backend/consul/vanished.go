@@ -1,0 +1,65 @@
+package consul
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/google/uuid"
+
+	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/boottime"
+	"github.com/dlock/dlock/internal/queued"
+)
+
+// loseSession notes that the session or its entry is gone. That has no ordinary cause before the end of its TTL.
+func (a *acquisition) loseSession() {
+	if a.created != 0 && a.session != nil && boottime.Now() < a.session.renewed.Add(a.session.ttl) {
+		a.memory.Suspect()
+	}
+	a.session = nil
+}
+
+// noticeLoss finds out whether the entries before ours have vanished. The error is errSession if ours has.
+func (a *acquisition) noticeLoss(ctx context.Context, v *view) error {
+	own := v.entry(a.id())
+	switch {
+	case own == nil && a.created == 0:
+		return nil
+	case own == nil:
+		a.b.destroySession(ctx, a.session.id)
+		return errSession
+	case own.pair.CreateIndex < a.created: // the servers have started without their data
+		a.memory.Suspect()
+	}
+	a.memory.Compare(func(id string) bool { return v.entry(id) != nil || v.lock != nil && v.lock.Session == id })
+	err := queued.CatchUp(own.pair.CreateIndex, a.created, func() (uint64, error) {
+		r, err := a.b.txn(ctx, put(a.keys.waiting(), uuid.NewString())) // only a new value gets a new index
+		if err != nil || len(r.pairs) == 0 {
+			return 0, cmp.Or(err, errChanged)
+		}
+		return r.pairs[0].ModifyIndex, nil
+	}, a.b.opts.Warn)
+	if err == nil {
+		a.created = own.pair.CreateIndex
+	}
+	return err
+}
+
+// remember notes the entries before ours. It assumes our own TTL for the session of another program.
+func (a *acquisition) remember(v *view, holders []backend.Holder) {
+	ttls, own := map[string]time.Duration{}, a.id()
+	for _, e := range v.entries {
+		if e.id == own {
+			break
+		}
+		ttls[e.id] = e.TTL
+		if !e.legacy { // the first release does not limit a lease to the lock-delay
+			ttls[e.id] = (&session{ttl: e.TTL, delay: e.Delay}).lease().TTL
+		}
+	}
+	if v.lock != nil && v.lock.Session != "" && v.exclusive == nil && v.group == nil {
+		ttls[v.lock.Session] = a.session.ttl
+	}
+	a.memory.Remember(ttls, holders)
+}
