@@ -7,8 +7,9 @@ import (
 	"os"
 
 	"github.com/dlock/dlock/cmd"
+	"github.com/dlock/dlock/internal/flock/early"
 )
 
 func main() {
-	os.Exit(cmd.Main(os.Args[1:], os.Stdin, os.Stdout, os.Stderr))
+	os.Exit(cmd.Main(early.Args(), os.Stdin, os.Stdout, os.Stderr))
 }

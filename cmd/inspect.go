@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/backend/file"
 	"github.com/dlock/dlock/internal/atomicfile"
 	"github.com/dlock/dlock/internal/status"
 	"github.com/dlock/dlock/internal/terminal"
@@ -22,6 +23,7 @@ import (
 // inspectOptions are the flags and arguments of dlock inspect.
 type inspectOptions struct {
 	names    []string
+	path     string
 	quiet    bool // print nothing and answer by exit code
 	json     bool
 	format   string
@@ -49,6 +51,7 @@ names, show all details.
 
   dlock inspect                     all locks
   dlock inspect nightly             one lock and its queue
+  dlock inspect --path FILE         the lock of flock(1) on a file or directory
   dlock inspect --watch             refresh every two seconds, until Ctrl-C
   dlock inspect --watch --json      the same for programs, one object per line
   dlock inspect --format prometheus --output locks.prom
@@ -84,6 +87,7 @@ func newInspectCmd(a *app, runF func(*inspectOptions) error) *cobra.Command {
 		ValidArgsFunction: a.completeNames,
 	}
 	flags := c.Flags()
+	flags.StringVar(&o.path, "path", "", "show the lock of flock(1) on `FILE`, instead of named locks")
 	flags.BoolVar(&o.json, "json", false, "print JSON")
 	flags.StringVar(&o.format, "format", formatText, "`FORMAT`: text, json or prometheus")
 	flags.BoolVar(&o.watch, "watch", false, "refresh until Ctrl-C")
@@ -101,7 +105,11 @@ func (o *inspectOptions) check(flags flagSet) error {
 		}
 	}
 	switch {
-	case o.quiet && len(o.names) == 0:
+	case flags.Changed("path") && o.path == "":
+		return usageError("--path is empty")
+	case o.path != "" && (len(o.names) > 0 || slices.ContainsFunc([]string{"backend", "backend-file", "namespace"}, flags.Changed)):
+		return usageError("--path cannot be combined with a lock name, --backend, --backend-file or --namespace")
+	case o.quiet && len(o.names) == 0 && o.path == "":
 		return usageError("--quiet needs a lock name: dlock inspect --quiet NAME")
 	case o.quiet && (o.watch || o.output != ""):
 		return usageError("--quiet cannot be combined with --watch or --output")
@@ -143,8 +151,21 @@ func (a *app) look(ctx context.Context, o *inspectOptions, b backend.Backend) st
 	return status.Look(ctx, b, a.settings.namespace, o.names...)
 }
 
+// openInspected opens the lock service. With --path, it makes that path the only name.
+func (a *app) openInspected(o *inspectOptions) (backend.Backend, error) {
+	if o.path == "" {
+		return a.open()
+	}
+	p, err := file.NewPath(o.path)
+	if err != nil {
+		return nil, err
+	}
+	o.names, a.settings.namespace = []string{p.Name()}, ""
+	return p, nil
+}
+
 func (a *app) inspect(o *inspectOptions) error {
-	b, err := a.open()
+	b, err := a.openInspected(o)
 	if err != nil {
 		if o.format == formatPrometheus && o.output != "" {
 			_ = os.Remove(o.output) // it would still say that the service works

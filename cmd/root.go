@@ -152,6 +152,7 @@ func subcommands(a *app) map[string]func() *cobra.Command {
 		"acquire":    func() *cobra.Command { return newAcquireCmd(a, nil) },
 		"renew":      func() *cobra.Command { return newRenewCmd(a, nil) },
 		"release":    func() *cobra.Command { return newReleaseCmd(a, nil) },
+		"flock":      func() *cobra.Command { return newFlockCmd(a) },
 		"inspect":    func() *cobra.Command { return newInspectCmd(a, nil) },
 		"forget":     func() *cobra.Command { return newForgetCmd(a) },
 		"doctor":     func() *cobra.Command { return newDoctorCmd(a, nil) },

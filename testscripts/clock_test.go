@@ -21,6 +21,7 @@ var wallClock = regexp.MustCompile(`\.Unix(Milli|Micro|Nano)?\(\)|\.Round\(0\)|t
 
 // wallClockFiles may use the wall clock, but not for the end of a lease.
 var wallClockFiles = map[string]string{
+	"../backend/file/period.go":        "the starts of periodic jobs",
 	"../backend/file/boot.go":          "last runs before a reboot, and the first fencing token after it",
 	"../backend/zookeeper/inspect.go":  "times to show",
 	"../backend/postgres/check.go":     "the time of the server in dlock doctor",

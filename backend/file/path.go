@@ -18,6 +18,7 @@ import (
 	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/internal/boottime"
 	"github.com/dlock/dlock/internal/kernellock"
+	"github.com/dlock/dlock/internal/proc"
 )
 
 // Path is a backend with a single lock: the one that flock(1) takes on a file or directory. It writes nothing into the
@@ -105,10 +106,23 @@ func (p *Path) status() (s backend.Status, err error) {
 			k.withLivingProcess(inodeOf(st)).addTo(&s)
 		}
 	}
+	for i := range s.Holders {
+		recognize(&s.Holders[i].Owner)
+	}
+	for i := range s.Waiters {
+		recognize(&s.Waiters[i].Owner)
+	}
 	if len(s.Holders) == 0 && !listsAllLocks(p.path) {
 		s.Holders, err = p.probe()
 	}
 	return s, err
+}
+
+// recognize marks a process of dlock as such, so that a run notices if it waits for its own parent.
+func recognize(o *backend.Owner) {
+	if p, err := proc.Get(o.PID); err == nil && filepath.Base(o.Command) == "dlock" {
+		o.Kind, o.BootID, o.PIDNS, o.Start = backend.Run, boottime.BootID(), proc.Namespace(), p.Start
+	}
 }
 
 // probe finds a holder that the kernel does not list. It locks a free file for a moment.

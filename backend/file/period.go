@@ -32,7 +32,7 @@ func (c *codec) period(p *period) {
 
 // record returns the period with the time of day, since it must outlast a reboot.
 func (p period) record() backend.PeriodRecord {
-	r := backend.PeriodRecord{Now: time.Now().Round(0)}
+	r := backend.PeriodRecord{Now: time.UnixMicro(int64(wallClock()))}
 	if p.serial != 0 {
 		r.Text, r.Version = []byte(p.text), strconv.FormatUint(p.serial, 10)
 	}

@@ -1,0 +1,6 @@
+//go:build !linux
+
+package flock
+
+// defaultSignals keeps Go's handlers, since only the C library can remove them on this system.
+func defaultSignals() {}
