@@ -131,6 +131,7 @@ func withServices(t *testing.T, dir, text string) string {
 		{"etcd://etcd1,etcd2,etcd3", func() string { return etcdtest.Start(t).URL() }},
 		{"mysql://dlock@db.example/locks?defaults-file=/etc/dlock/my.cnf", func() string { return mysqlDatabase("mode=table")(t)("", 1) }},
 		{"postgres://dlock@db.example/app", func() string { return postgresDatabase(t)("", 1) }},
+		{"${{ steps.lock.outputs.token }}", func() string { return "${token:=$(dlock acquire --ttl 10m deploy-production)}" }},
 		{"7379", func() string { return strconv.Itoa(daemon.FreePort(t)) }},
 		{"/var/lock", func() string { return dir }},
 		{"/var/lib/node_exporter", func() string { return dir }},
@@ -172,7 +173,7 @@ func commandLines(language, text string) (lines []string) {
 		"sh":      `(?s)(.*)`,
 		"crontab": `(?m)^[^#\s]\S* +(?:\S+ +){4}(.*)$`,
 		"ini":     `(?m)^ExecStart=(.*)$`,
-		"yaml":    `(?m)(?:run: |command: |- )(dlock .*)$`,
+		"yaml":    `(?m)(?:run: |command: |- )(?:exec )?(dlock .*)$`,
 		"groovy":  `(?m)sh '(.*)'$`,
 		"make":    `(?m)^\t(.*)$`,
 	}[language]

@@ -1,0 +1,29 @@
+name: dlock
+description: Hold a lock of dlock from this step to the end of the job. dlock must be installed.
+inputs:
+  name:
+    description: The name of the lock.
+    required: true
+  backend:
+    description: The URL of the lock service. The default is $DLOCK_BACKEND.
+  wait:
+    description: How long to wait for the lock, such as 30m, or 0 to fail at once. By default there is no limit.
+  ttl:
+    description: How long the lock outlasts a runner that has crashed, or that cannot reach the lock service.
+    default: 2m
+  shared:
+    description: If true, share the lock with other jobs that set this.
+  slots:
+    description: Let this many jobs hold the lock at once.
+  reason:
+    description: What others see while they wait. The default is the address of the job.
+outputs:
+  token:
+    description: The token, for dlock run --token.
+  fence:
+    description: The fencing token.
+runs:
+  using: node24
+  main: action/main.js
+  post: action/post.js
+  post-if: always()
