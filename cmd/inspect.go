@@ -187,6 +187,9 @@ func (a *app) inspect(o *inspectOptions) error {
 	case o.format == formatText && o.output == "":
 		for _, name := range o.names {
 			a.hintElsewhere(b, name)
+			if path := meantPath(b.Limits(), name); path != "" && o.path == "" {
+				a.ui.hint("this is a lock name and not a file. To see the lock of that file: dlock inspect --path %s", text.ShellQuote(path))
+			}
 		}
 	}
 	err = a.unreadable(r.Locks)
