@@ -13,6 +13,7 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/internal/acquire"
+	"github.com/dlock/dlock/internal/held"
 	"github.com/dlock/dlock/internal/owner"
 	"github.com/dlock/dlock/internal/status"
 	"github.com/dlock/dlock/internal/terminal"
@@ -162,7 +163,7 @@ func (d *doctor) handOver(ctx context.Context, first backend.Hold) {
 	select {
 	case <-waits:
 		begun := time.Now()
-		if d.fail("release", "locks stay taken until their lease ends", acquire.Undo(first)) {
+		if d.fail("release", "locks stay taken until their lease ends", held.Undo(first)) {
 			return
 		}
 		d.add(backend.Good("release", "released it"))
@@ -173,10 +174,10 @@ func (d *doctor) handOver(ctx context.Context, first backend.Hold) {
 		if r.err == nil {
 			d.fail("exclusion", "use another lock service", errors.New("a second client got the lock while the first one held it"))
 		}
-		d.fail("release", "", acquire.Undo(first))
+		d.fail("release", "", held.Undo(first))
 	}
 	if !d.fail("hand-over", "dlock run cannot wait for a busy lock here", r.err) {
-		d.fail("release", "", acquire.Undo(r.hold))
+		d.fail("release", "", held.Undo(r.hold))
 	}
 }
 
