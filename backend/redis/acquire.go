@@ -80,7 +80,10 @@ type ownerText struct {
 func (b *Backend) ownerText(owner backend.Owner) (string, error) {
 	last := b.owner.Load()
 	if last == nil || last.owner != owner {
-		text, err := json.Marshal(rediscommon.TrackedOwner{Owner: owner, Tracked: true})
+		text, err := json.Marshal(struct {
+			backend.Owner
+			Tracked bool `json:"tracked"` // for backend.LastRun after a crash
+		}{owner, true})
 		if err != nil {
 			return "", fmt.Errorf("owner: %w", err)
 		}

@@ -78,8 +78,8 @@ func status(name, key string, r reply) backend.Status {
 	for i := range s.Waiters {
 		s.Waiters[i].Alive = r.number(8) == 1
 	}
-	if size := r.number(9); size > rediscommon.MaxToken {
-		s.Problems = []string{rediscommon.LargeValue(key, size)}
+	if r.number(9) > rediscommon.MaxToken {
+		s.Problems = []string{rediscommon.LargeValue(key)}
 	}
 	slices.SortStableFunc(s.Holders, func(a, b backend.Holder) int { return cmp.Compare(b.Held, a.Held) })
 	return s

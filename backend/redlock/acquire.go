@@ -1,7 +1,6 @@
 package redlock
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +12,7 @@ import (
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/internal/boottime"
+	"github.com/dlock/dlock/internal/rediscommon"
 )
 
 const (
@@ -29,9 +29,18 @@ func mayHold(err error) bool {
 type acquisition struct {
 	client
 	uncertain []*server // servers on which the last take may have succeeded in vain
-	fence     uint64    // with which undo replaces the history, if the last take wrote one
-	undo      *history
+	fence     uint64    // the largest fencing token so far
+	undo      []byte    // the history to store again, if the last take replaced it
+	waits     bool
+	witnesses []witness // one for each server
+	slow      bool      // too few servers answered the last take in time
 	waiter
+}
+
+// witness tells a server that has lost the lock from one on which it was released.
+type witness struct {
+	rediscommon.Witness
+	attempt int64 // that the server has stored
 }
 
 // Acquire takes the lock on a majority of the servers.
@@ -39,20 +48,26 @@ func (b *Backend) Acquire(ctx context.Context, req backend.Request) (backend.Hol
 	if err := b.Limits().Check(req); err != nil {
 		return nil, err
 	}
-	c, err := b.client(req.Name, claim{Token: req.Token, TTL: req.TTL, Owner: req.Owner})
+	c, err := b.client(req.Name, claim{Token: req.Token, TTL: req.TTL, Owner: req.Owner, mode: req.Mode, slot: pickSlot(req.Mode, nil)})
 	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // ends the subscriptions of the waiter
-	return contend.Acquire(ctx, req, &acquisition{client: c, waiter: waiter{life: ctx}})
+	return contend.Acquire(ctx, req, &acquisition{client: c, waits: !req.NoWait, witnesses: make([]witness, len(b.servers)), waiter: waiter{life: ctx}})
 }
 
 // Try takes the lock. If several clients took it on some servers each, so that none has a majority, all of
 // them release it and try again after a random time.
 func (c *acquisition) Try(ctx context.Context) (backend.Hold, error) {
+	if c.slow { // connecting may take longer than a request about a lease may
+		if _, err := c.states(ctx, 0); err != nil {
+			return nil, err
+		}
+	}
 	for n := 1; ; n++ {
 		hold, err := c.tryOnce(ctx)
+		c.slow = backend.Retryable(err)
 		split, ok := errors.AsType[*splitError](err)
 		switch {
 		case err == nil:
@@ -73,24 +88,20 @@ type splitError struct{ backend.BusyError }
 
 func (c *acquisition) tryOnce(ctx context.Context) (*hold, error) {
 	sent, attempt := c.b.clock(), c.attempt()
-	take, taken := c.take(attempt), make([]chan struct{}, len(c.b.servers))
-	for i := range taken {
-		taken[i] = make(chan struct{})
-	}
-	c.taken = taken
-	late := lateLimit // at first, wait for all servers, in case two addresses name the same one
-	if c.b.distinct.Load() {
-		late = 0
-	}
-	answers := ask(ctx, c.b, limitOf(c.claim.TTL), late, func(ctx context.Context, s *server) (state, error) {
-		defer close(taken[s.index])
-		return take(ctx, s)
-	})
+	answers := c.takeEverywhere(ctx, attempt)
 	c.took = c.b.clock().Sub(sent)
 	c.uncertain, c.undo = nil, nil
 	for _, a := range answers {
 		if mayHold(a.err) {
 			c.uncertain = append(c.uncertain, a.server)
+		}
+		c.fence = max(c.fence, a.value.fence)
+		switch w := &c.witnesses[a.index]; a.value.witness {
+		case "stored":
+			w.attempt = attempt
+			w.Stored(a.value.longestTTL())
+		case "lost":
+			w.Lost()
 		}
 	}
 	before, err := c.count(answers)
@@ -104,44 +115,96 @@ func (c *acquisition) tryOnce(ctx context.Context) (*hold, error) {
 	return nil, err
 }
 
-// count returns the state of the lock before this take on the servers that granted it. The error is nil if
-// they are a majority.
-func (c *acquisition) count(answers []answer[state]) (granted []state, err error) {
+func (c *acquisition) takeEverywhere(ctx context.Context, attempt int64) []answer[vote] {
+	var takes []take
+	c.taken = nil
+	for _, w := range c.witnesses {
+		takes = append(takes, take{Attempt: attempt, Fence: c.fence, Waits: c.waits, Witness: w.attempt, LostLease: w.Lease().Milliseconds()})
+		c.taken = append(c.taken, make(chan struct{}))
+	}
+	late := lateLimit                                              // at first, wait for all servers, in case two addresses name the same one
+	if c.b.distinct.Load() && c.claim.mode.Kind != backend.Slots { // the first majority may give different slots
+		late = 0
+	}
+	sender := c.client
+	return ask(ctx, c.b, limitOf(c.claim.TTL), late, func(ctx context.Context, s *server) (vote, error) {
+		defer close(sender.taken[s.index])
+		return sender.take(ctx, s, takes[s.index])
+	})
+}
+
+// count returns the votes of a majority that granted the lock, and the same slot of it.
+func (c *acquisition) count(answers []answer[vote]) ([]vote, error) {
 	if err := c.b.sameServer(answers); err != nil {
 		return nil, err
 	}
-	var busy []state
+	bySlot := map[int][]vote{}
+	var states []state
 	var errs []error
 	for _, a := range answers {
 		switch {
 		case a.err == nil:
-			granted = append(granted, a.value)
-		case errors.Is(a.err, errBusy):
-			busy = append(busy, a.value)
-		default:
+			bySlot[a.value.slot] = append(bySlot[a.value.slot], a.value)
+		case errors.Is(a.err, backend.ErrNewerFormat):
+			return nil, a.err
+		case !errors.Is(a.err, errBusy):
 			errs = append(errs, a.err)
+			continue
+		}
+		states = append(states, a.value.state)
+	}
+	for _, granted := range bySlot {
+		if len(granted) >= c.b.majority() {
+			c.b.distinct.Store(true)
+			return granted, nil
 		}
 	}
-	switch {
-	case len(granted) >= c.b.majority():
-		c.b.distinct.Store(true)
-		return granted, nil
-	case len(errs) >= c.b.veto():
+	if len(errs) >= c.b.veto() {
 		return nil, c.b.refusal(errs)
 	}
-	holder, votes := holderOf(busy)
-	e := backend.BusyError{Holders: []backend.Holder{holder}}
-	if votes < c.b.majority() {
-		c.holder = backend.Holder{}
-		return nil, &splitError{e}
+	return nil, c.busy(states)
+}
+
+// busy returns the error for a take without a majority, and prepares the next one.
+func (c *acquisition) busy(states []state) error {
+	for i := range states { // the release of an earlier attempt may be on its way
+		states[i].leases = slices.DeleteFunc(states[i].leases, func(l lease) bool { return l.Token == c.claim.Token })
 	}
-	c.holder = holder
-	return nil, &e
+	mode := c.claim.mode
+	c.claim.slot, c.holders = pickSlot(mode, states), elected(states, c.b.majority())
+	if len(c.holders) > 0 {
+		switch theirs := c.holders[0].mode; {
+		case theirs != mode && theirs.Kind == mode.Kind:
+			return backend.OtherSlots(mode.N, theirs.N)
+		case theirs != mode, mode.Kind != backend.Shared && len(c.holders) >= mode.N:
+			return &backend.BusyError{Holders: holdersOf(c.holders)}
+		}
+	}
+	c.holders = nil
+	return &splitError{backend.BusyError{Holders: holdersOf(elected(states, 1))}}
+}
+
+// pickSlot returns one of the slots that are taken on the fewest servers, or 0 in other modes. Clients that ask at the
+// same time should pick different ones.
+func pickSlot(mode backend.Mode, states []state) (slot int) {
+	const choice = 256 // more vacant slots than that need not be considered
+	taken := map[int]int{}
+	for _, s := range states {
+		for _, l := range s.leases {
+			taken[l.slot]++
+		}
+	}
+	for _, i := range rand.Perm(min(mode.N, len(taken)+choice)) {
+		if slot == 0 || taken[i+1] < taken[slot] {
+			slot = i + 1
+		}
+	}
+	return slot
 }
 
 // sameServer returns an error if two addresses belong to one server. Such a server has one vote only, but the lock
 // would tolerate fewer failures than the user expects.
-func (b *Backend) sameServer(answers []answer[state]) error {
+func (b *Backend) sameServer(answers []answer[vote]) error {
 	var same []string
 	for _, a := range answers {
 		if e, ok := errors.AsType[*sameServerError](a.err); ok {
@@ -157,13 +220,18 @@ func (b *Backend) sameServer(answers []answer[state]) error {
 
 // win makes the client the holder, after a majority granted the lock: it draws a fencing token and writes
 // the history.
-func (c *acquisition) win(ctx context.Context, sent boottime.Instant, granted []state) (*hold, error) {
-	before := latest(granted)
-	for _, s := range granted {
-		c.fence = max(c.fence, cmp.Or(s.fence, s.micros)+1) // a server without data knows the time
+func (c *acquisition) win(ctx context.Context, sent boottime.Instant, granted []vote) (*hold, error) {
+	var states []state
+	c.fence++
+	for _, v := range granted {
+		c.fence = max(c.fence, v.micros, v.drawn) // a server that has lost data still knows the time
+		states = append(states, v.state)
 	}
-	c.undo = &before
-	h := &hold{client: c.client, began: c.b.clock(), history: before.next(c.fence, c.claim)}
+	before := latest(states)
+	if c.claim.slot = granted[0].slot; !c.claim.grouped() {
+		c.undo = before.encode()
+	}
+	h := &hold{client: c.client, began: c.b.clock(), history: before.next(c.fence, c.claim), last: lastRun(states, c.claim.Token)}
 	h.lease = backend.Lease{Sent: sent, TTL: c.claim.TTL, Every: c.claim.TTL / 3}
 	switch _, err := agreed(c.b, ask(ctx, c.b, limitOf(c.claim.TTL), 0, c.confirm(h.history))); {
 	case errors.Is(err, backend.ErrLost):
@@ -187,6 +255,11 @@ func (b *Backend) tooSlow(l backend.Lease) error {
 // Withdraw releases what the takes left behind. A server that has not answered learns that no take of this token
 // counts any more.
 func (c *acquisition) Withdraw(ctx context.Context) {
+	for i, w := range c.witnesses {
+		if s := c.b.servers[i]; w.attempt > 0 && !slices.Contains(c.uncertain, s) {
+			c.uncertain = append(c.uncertain, s)
+		}
+	}
 	left := send(c.b, c.uncertain, limitOf(c.claim.TTL), c.release(finished, c.fence, c.undo))
 	timeout := time.After(lateLimit)
 	for range c.uncertain {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/rediscommon"
 )
 
 // client makes the requests of one token about one lock.
@@ -21,53 +22,94 @@ type client struct {
 // take that arrives after the release.
 const finished int64 = 1 << 53
 
+// The indexes of client.keys, in the order of lua/state.lua.
+const (
+	keyLock = iota
+	keyMeta
+	keyHolders
+	keyPeriod
+	keyIndex // this key and the later ones are not part of a lock's state
+	keyWitness
+)
+
 func (b *Backend) client(name string, c claim) (client, error) {
 	lock, meta, index, err := b.servers[0].Keys(name)
-	return client{b: b, name: name, keys: []string{lock, meta, index}, claim: c}, err
+	return client{b: b, name: name, claim: c, keys: []string{
+		keyLock: lock, keyMeta: meta, keyHolders: rediscommon.SideKey(meta, "h"), keyPeriod: rediscommon.PeriodKey(meta),
+		keyIndex: index, keyWitness: rediscommon.WitnessKey(meta, c.Token),
+	}}, err
 }
 
 // attempt returns the number of a new take. It is larger than those of earlier takes.
-func (c *client) attempt() int64 { return int64(c.b.clock()) / int64(time.Microsecond) }
+func (c client) attempt() int64 { return int64(c.b.clock()) / int64(time.Microsecond) }
 
-// take takes the lock, and returns its state before.
-func (c *client) take(attempt int64) request[state] {
-	return func(ctx context.Context, s *server) (state, error) {
-		reply, err := s.run(ctx, c.keys, "take", c.claim.Token, c.claim.TTL.Milliseconds(), attempt, s.index, encode(c.claim))
-		return parseState(reply.List(1)), err
+// take is the request of lua/take.lua. Times are in milliseconds.
+type take struct {
+	Token   string            `json:"token"`
+	TTL     int64             `json:"ttl"`
+	Kind    backend.OwnerKind `json:"kind"`
+	Mode    backend.Kind      `json:"mode"`
+	N       int               `json:"n,string"` // Lua would round a large number
+	Slot    int               `json:"slot"`     // preferred
+	Server  int               `json:"server"`
+	Servers int               `json:"servers"`
+
+	Attempt   int64  `json:"attempt"`
+	Fence     uint64 `json:"fence"`      // the largest one that the client has seen
+	Restores  bool   `json:"restores"`   // a majority has just renewed this lease
+	Waits     bool   `json:"waits"`      // store a witness if the lock is busy
+	Witness   int64  `json:"witness"`    // the last attempt that did so
+	LostLease int64  `json:"lost_lease"` // to honour if the server has lost that witness
+}
+
+// vote is the answer of one server to a take.
+type vote struct {
+	state          // before the take
+	witness string // "stored" or "lost", if the lock is busy
+	slot    int
+	drawn   uint64 // the least fencing token for a shared or slots holder
+}
+
+// take completes t from the claim, and sends it. Like the other requests, it works on a copy of the client, since it may
+// end after the next attempt has begun.
+func (c client) take(ctx context.Context, s *server, t take) (vote, error) {
+	t.Token, t.TTL, t.Kind, t.Slot = c.claim.Token, c.claim.TTL.Milliseconds(), c.claim.Owner.Kind, c.claim.slot
+	t.Mode, t.N, t.Server, t.Servers = c.claim.mode.Kind, c.claim.mode.N, s.index, len(c.b.servers)
+	r, err := s.run(ctx, c.keys, "take", encode(t), c.claim.encodeOwner())
+	if err == nil {
+		err = s.RefuseReplica(ctx)
+	}
+	return vote{parseState(r.List(1)), r.Text(2), int(r.Number(3)), uint64(max(r.Number(4), 0))}, err
+}
+
+// change returns a request for an operation of this token that follows its take.
+func (c client) change(operation string, args ...any) request[struct{}] {
+	return func(ctx context.Context, s *server) (struct{}, error) {
+		c.awaitTake(ctx, s)
+		_, err := s.run(ctx, c.keys, operation, append([]any{c.claim.Token}, args...)...)
+		return struct{}{}, err
 	}
 }
 
-// confirm writes the history of a holder.
-func (c *client) confirm(h history) request[struct{}] {
-	return func(ctx context.Context, s *server) (struct{}, error) {
-		_, err := s.run(ctx, c.keys, "confirm", c.claim.Token, h.Fence, encode(h), c.name)
-		return struct{}{}, err
-	}
+// confirm writes the fencing token, and the history or the slot of a holder.
+func (c client) confirm(h history) request[struct{}] {
+	return c.change("confirm", h.Fence, h.encode(), c.name, c.claim.slot)
 }
 
 // renew extends the lease, and returns how much of it is left.
-func (c *client) renew(ctx context.Context, s *server) (time.Duration, error) {
-	reply, err := s.run(ctx, c.keys, "renew", c.claim.Token, c.claim.TTL.Milliseconds(), encode(c.claim))
+func (c client) renew(ctx context.Context, s *server) (time.Duration, error) {
+	reply, err := s.run(ctx, c.keys, "renew", c.claim.Token, c.claim.slot, c.claim.TTL.Milliseconds(), string(c.claim.Owner.Kind), c.claim.encode())
 	return backend.Millis(reply.Number(1)), err
 }
 
-// release releases what this attempt and earlier ones took. If the holder with this fencing token has
-// written a history, h replaces it.
-func (c *client) release(attempt int64, fence uint64, h *history) request[struct{}] {
-	var text []byte
-	if h != nil {
-		text = encode(h)
-	}
-	return func(ctx context.Context, s *server) (struct{}, error) {
-		c.awaitTake(ctx, s)
-		_, err := s.run(ctx, c.keys, "release", c.claim.Token, attempt, fence, text)
-		return struct{}{}, err
-	}
+// release releases what this attempt and earlier ones took. For ending, see remember_end in lua/lock.lua.
+func (c client) release(attempt int64, fence uint64, ending []byte) request[struct{}] {
+	return c.change("release", attempt, fence, ending)
 }
 
 // awaitTake gives a take that was sent before the chance to arrive first. If it arrives after the release and
 // somebody else has used the lock in between, the server keeps the lock until the lease ends.
-func (c *client) awaitTake(ctx context.Context, s *server) {
+func (c client) awaitTake(ctx context.Context, s *server) {
 	if c.taken == nil {
 		return
 	}
@@ -76,12 +118,6 @@ func (c *client) awaitTake(ctx context.Context, s *server) {
 	case <-time.After(takeLimit):
 	case <-ctx.Done():
 	}
-}
-
-// revoke tells the holder to stop.
-func (c *client) revoke(ctx context.Context, s *server) (struct{}, error) {
-	_, err := s.run(ctx, c.keys, "revoke", c.claim.Token)
-	return struct{}{}, err
 }
 
 // encode returns v as JSON. The types of this package always have one.

@@ -28,6 +28,14 @@ func (s servers) addrs() (list []string) {
 	return list
 }
 
+// do sends a command to one database of each server.
+func (s servers) do(t testing.TB, db int, command ...any) {
+	t.Helper()
+	for _, server := range s {
+		redistest.Do(t, server.Database(db), command...)
+	}
+}
+
 // open opens the service as the command line does.
 func open(t testing.TB, addrs []string, path, namespace string) *Backend {
 	t.Helper()
@@ -52,8 +60,12 @@ func TestConformance(t *testing.T) {
 			s, db := start(t, tt.servers, "--databases", "1000"), 0
 			backendtest.Run(t, tt.namespace, func(t *testing.T) backendtest.Service {
 				db++
-				path := fmt.Sprintf("/%d", db)
-				return backendtest.Service{Dial: func(namespace string) backend.Backend { return open(t, s.addrs(), path, namespace) }}
+				db := db
+				return backendtest.Service{
+					Dial:  func(namespace string) backend.Backend { return open(t, s.addrs(), fmt.Sprintf("/%d", db), namespace) },
+					Wipe:  func() { s.do(t, db, "flushdb") },
+					Newer: func(name string) { s.do(t, db, "hset", redistest.SideKey(tt.namespace, name, "m"), "version", 99) },
+				}
 			})
 		})
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/daemon"
+	"github.com/dlock/dlock/backend/backendtest/redistest"
 	"github.com/dlock/dlock/backend/backendtest/relay"
 	"github.com/dlock/dlock/internal/boottime"
 )
@@ -331,7 +332,9 @@ func TestSplitVotes(t *testing.T) {
 	backendtest.MustBeBusy(t, b, requestFor(time.Minute))
 	backendtest.Eventually(t, "the fifth server is free", func() bool { return s.tokens(t)[4] == "" })
 	w := backendtest.Wait(t, b, requestFor(time.Minute))
-	s.loseData(t, 0, 2)
+	for _, i := range []int{0, 2} {
+		redistest.Do(t, s[i].Client(), "del", lockKey)
+	}
 	backendtest.MustRelease(t, w.Hold(t))
 	s.loseData(t, 1, 3)
 	s.eventuallyFree(t)
@@ -476,8 +479,10 @@ func TestLateRequests(t *testing.T) {
 		release bool // before the late request arrives
 	}{
 		{"a take after the release", func(c *client, attempt int64) request[struct{}] {
-			take := c.take(attempt)
-			return func(ctx context.Context, s *server) (struct{}, error) { _, err := take(ctx, s); return struct{}{}, err }
+			return func(ctx context.Context, s *server) (struct{}, error) {
+				_, err := c.take(ctx, s, take{Attempt: attempt})
+				return struct{}{}, err
+			}
 		}, true},
 		{"the release of a failed take after the next take", func(c *client, attempt int64) request[struct{}] {
 			return c.release(attempt, 0, nil)
@@ -488,7 +493,7 @@ func TestLateRequests(t *testing.T) {
 			relays, addrs := behindRelays(t, s)
 			slow, fast, req := use(t, addrs), use(t, s.addrs()), requestFor(time.Minute)
 			backendtest.InspectOne(t, slow, "j") // connects
-			c, err := slow.client(req.Name, claim{Token: req.Token, TTL: req.TTL, Owner: req.Owner})
+			c, err := slow.client(req.Name, claim{Token: req.Token, TTL: req.TTL, Owner: req.Owner, mode: req.Mode})
 			if err != nil {
 				t.Fatal(err)
 			}

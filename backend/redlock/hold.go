@@ -10,6 +10,7 @@ import (
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/internal/boottime"
+	"github.com/dlock/dlock/internal/rediscommon"
 )
 
 // hold is a lock that a majority of the servers granted.
@@ -18,11 +19,12 @@ type hold struct {
 	lease   backend.Lease // zero if another process took the lock
 	history history       // as it was at the time began
 	began   boottime.Instant
+	last    *backend.LastRun
 }
 
 // Grant returns the token, the fencing token, the lease and the last run.
 func (h *hold) Grant() backend.Grant {
-	return backend.Grant{Token: h.claim.Token, Fence: h.history.Fence, Lease: h.lease, Last: h.history.Last}
+	return backend.Grant{Token: h.claim.Token, Fence: h.history.Fence, Lease: h.lease, Last: h.last}
 }
 
 // now returns the history as it is now.
@@ -50,20 +52,43 @@ func (h *hold) Renew(ctx context.Context) (backend.Lease, error) {
 }
 
 func (h *hold) restore(ctx context.Context, s *server) (struct{}, error) {
-	if _, err := h.take(h.attempt())(ctx, s); err != nil {
+	if _, err := h.take(ctx, s, take{Attempt: h.attempt(), Restores: true}); err != nil {
 		return struct{}{}, err
 	}
 	return h.confirm(h.now())(ctx, s)
 }
 
-// Release releases the lock on all servers. It returns when a majority has done so. Servers that do not answer are
-// asked again until the lease ends there.
+// Release releases the lock on all servers. It returns when a majority has done so.
 func (h *hold) Release(ctx context.Context, ran *backend.Result) error {
-	released := h.now().released(ran)
-	release := h.release(finished, released.Fence, &released)
+	return h.end(ctx, h.release(finished, h.history.Fence, h.ending(ran)))
+}
+
+// Detach stores the last run, and leaves a detached lock that ends after left.
+func (h *hold) Detach(ctx context.Context, left time.Duration, ran *backend.Result) error {
+	if left <= 0 {
+		return h.Release(ctx, ran)
+	}
+	c := h.claim
+	c.Owner.Kind, c.Owner.MinHold = backend.Detached, true
+	return h.end(ctx, h.change("detach", c.slot, h.history.Fence, h.ending(ran), rediscommon.Millis(left), c.encodeOwner()))
+}
+
+// ending returns what the servers remember of this holder.
+func (h *hold) ending(ran *backend.Result) []byte {
+	switch {
+	case !h.claim.grouped():
+		return h.now().released(ran).encode()
+	case ran == nil || h.claim.Owner.Kind != backend.Run:
+		return nil
+	}
+	return encode(groupRun{Host: h.claim.Owner.Host, Result: ran})
+}
+
+// end sends the last request of this hold. Servers that do not answer are asked again until the lease ends there.
+func (h *hold) end(ctx context.Context, last request[struct{}]) error {
 	_, err := agreed(h.b, ask(ctx, h.b, h.claim.TTL, 0, func(ctx context.Context, s *server) (struct{}, error) {
 		return struct{}{}, contend.Release(ctx, func(ctx context.Context) error {
-			_, err := release(ctx, s)
+			_, err := last(ctx, s)
 			return err
 		})
 	}))
@@ -72,14 +97,15 @@ func (h *hold) Release(ctx context.Context, ran *backend.Result) error {
 
 // Attach returns the lock that dlock acquire took with this token.
 func (b *Backend) Attach(ctx context.Context, name, token string, ttl time.Duration) (backend.Hold, error) {
-	c, err := b.client(name, claim{})
+	c, err := b.client(name, claim{Token: token})
 	if err != nil {
 		return nil, err
 	}
 	began := b.clock()
-	states, err := agreed(b, ask(ctx, b, requestLimit, 0, func(ctx context.Context, s *server) (state, error) {
+	states, err := agreed(b, ask(ctx, b, queryLimit, lateLimit, func(ctx context.Context, s *server) (state, error) {
 		state, err := s.view(ctx, c.keys)
-		if err == nil && (token == "" || state.claim.Token != token) {
+		state.leases = slices.DeleteFunc(state.leases, func(l lease) bool { return token == "" || l.Token != token })
+		if err == nil && len(state.leases) == 0 {
 			err = backend.ErrLost
 		}
 		return state, err
@@ -87,9 +113,14 @@ func (b *Backend) Attach(ctx context.Context, name, token string, ttl time.Durat
 	if err != nil {
 		return nil, err
 	}
-	if c.claim = states[0].claim; c.claim.Owner.Kind == backend.Run {
+	found := elected(states, 1)[0]
+	if c.claim = found.claim; c.claim.Owner.Kind == backend.Run {
 		return nil, backend.ErrRunning
 	}
 	c.claim.TTL = cmp.Or(ttl, c.claim.TTL)
-	return &hold{client: c, history: latest(states), began: began}, nil
+	h := latest(states)
+	if h.Token != token { // this holder wrote no history
+		h = h.next(found.fence, c.claim)
+	}
+	return &hold{client: c, history: h, began: began}, nil
 }

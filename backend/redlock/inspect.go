@@ -2,19 +2,21 @@ package redlock
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/redis"
+	"github.com/dlock/dlock/internal/rediscommon"
 )
 
 // batch is the number of locks that one request inspects.
 const batch = 200
 
-// views asks a server for the state of several locks. Keys has two keys for each. An empty reply means that the
-// keys hold something else.
+// views asks a server about several locks, and returns one answer for each.
 func (s *server) views(ctx context.Context, keys []string) (redis.Reply, error) {
 	reply, err := s.run(ctx, keys, "view")
 	return reply.List(1), err
@@ -22,16 +24,16 @@ func (s *server) views(ctx context.Context, keys []string) (redis.Reply, error) 
 
 // view asks a server for the state of one lock.
 func (s *server) view(ctx context.Context, keys []string) (state, error) {
-	list, err := s.views(ctx, keys[:2])
-	if err == nil && len(list.List(0)) == 0 {
-		err = s.wrongType(keys[0])
+	list, err := s.views(ctx, keys[:keyIndex])
+	if err == nil {
+		err = s.refusal(keys[keyLock], list.List(0))
 	}
-	return parseState(list.List(0)), err
+	return parseState(list.List(0).List(1)), err
 }
 
-func (s *server) wrongType(key string) error {
-	msg := fmt.Sprintf("%s: %s or a key beside it holds something other than a lock", s.Address(), key)
-	return &backend.ServiceError{Msg: msg, Kind: backend.ErrUnavailable, Final: true}
+// states returns the state of the lock on a majority, and on the servers that answer within late after that.
+func (c client) states(ctx context.Context, late time.Duration) ([]state, error) {
+	return agreed(c.b, ask(ctx, c.b, queryLimit, late, func(ctx context.Context, s *server) (state, error) { return s.view(ctx, c.keys) }))
 }
 
 // Inspect returns the state of locks as a majority of the servers knows it. Without names, it returns
@@ -39,7 +41,7 @@ func (s *server) wrongType(key string) error {
 func (b *Backend) Inspect(ctx context.Context, names ...string) (list []backend.Status, err error) {
 	listed := len(names) == 0
 	if listed {
-		known, err := agreed(b, ask(ctx, b, requestLimit, reportLimit, func(ctx context.Context, s *server) ([]string, error) {
+		known, err := agreed(b, ask(ctx, b, queryLimit, reportLimit, func(ctx context.Context, s *server) ([]string, error) {
 			return s.Names(ctx)
 		}))
 		if err != nil {
@@ -47,12 +49,16 @@ func (b *Backend) Inspect(ctx context.Context, names ...string) (list []backend.
 		}
 		names = slices.Compact(slices.Sorted(slices.Values(slices.Concat(known...))))
 	}
+	late := reportLimit
 	for some := range slices.Chunk(names, batch) {
-		statuses, err := b.inspect(ctx, some)
+		statuses, err := b.inspect(ctx, some, late)
 		if err != nil {
 			return nil, err
 		}
 		list = append(list, statuses...)
+		if len(statuses[0].Problems) > 0 { // a silent server must not delay each batch
+			late = lateLimit
+		}
 	}
 	if listed {
 		list = slices.DeleteFunc(list, func(s backend.Status) bool { return !s.Listed() })
@@ -60,16 +66,16 @@ func (b *Backend) Inspect(ctx context.Context, names ...string) (list []backend.
 	return list, nil
 }
 
-func (b *Backend) inspect(ctx context.Context, names []string) (list []backend.Status, err error) {
+func (b *Backend) inspect(ctx context.Context, names []string, late time.Duration) (list []backend.Status, err error) {
 	var keys []string
 	for _, name := range names {
 		c, err := b.client(name, claim{})
 		if err != nil {
 			return nil, err
 		}
-		keys = append(keys, c.keys[:2]...)
+		keys = append(keys, c.keys[:keyIndex]...)
 	}
-	answers := ask(ctx, b, requestLimit, reportLimit, func(ctx context.Context, s *server) (redis.Reply, error) {
+	answers := ask(ctx, b, queryLimit, late, func(ctx context.Context, s *server) (redis.Reply, error) {
 		return s.views(ctx, keys)
 	})
 	if _, err := agreed(b, answers); err != nil {
@@ -77,17 +83,15 @@ func (b *Backend) inspect(ctx context.Context, names []string) (list []backend.S
 	}
 	problems := b.problems(answers)
 	for i, name := range names {
-		var states []state
+		var views []answer[redis.Reply]
 		for _, a := range answers {
-			if reply := a.value.List(i); len(reply) > 0 {
-				states = append(states, parseState(reply))
+			if a.value = a.value.List(i); a.err == nil {
+				a.err = a.refusal(keys[i*keyIndex], a.value)
 			}
+			views = append(views, a)
 		}
-		s := b.status(name, states)
-		s.Problems = problems
-		if len(states) < b.majority() {
-			s.Err = b.servers[0].wrongType(keys[2*i])
-		}
+		s := b.status(name, keys[i*keyIndex], views)
+		s.Problems = append(s.Problems, problems...)
 		list = append(list, s)
 	}
 	return list, nil
@@ -107,25 +111,38 @@ func (b *Backend) problems(answers []answer[redis.Reply]) []string {
 	return []string{fmt.Sprintf("%d of the %d servers do not work: %s", len(errs), len(b.servers), strings.Join(errs, "; "))}
 }
 
-// status combines the states of a lock on several servers.
-func (b *Backend) status(name string, states []state) backend.Status {
-	s := backend.Status{Name: name}
-	holder, held := b.holder(states)
-	if held {
-		s.Holders = []backend.Holder{holder}
+// status combines the answers of all servers about one lock.
+func (b *Backend) status(name, key string, views []answer[redis.Reply]) backend.Status {
+	replies, err := agreed(b, views)
+	s := backend.Status{Name: name, Err: err}
+	if i := slices.IndexFunc(views, func(a answer[redis.Reply]) bool { return errors.Is(a.err, backend.ErrNewerFormat) }); i >= 0 {
+		s.Err = views[i].err
 	}
-	for _, one := range states {
-		s.Fence = max(s.Fence, one.fence)
+	if s.Err != nil {
+		return s
 	}
-	s.Last = latest(states).lastBefore(holder.Token)
+	var states []state
+	var periods []period
+	for _, r := range replies {
+		one := parseState(r.List(1))
+		states, periods, s.Fence = append(states, one), append(periods, parsePeriod(r.List(2))), max(s.Fence, one.fence)
+		if one.size > rediscommon.MaxToken {
+			s.Problems = []string{rediscommon.LargeValue(key)}
+		}
+	}
+	running := ""
+	if s.Holders = holdersOf(b.holders(states)); len(s.Holders) > 0 {
+		running = s.Holders[0].Token
+	}
+	s.Last = lastRun(states, running)
+	if p := latestPeriod(periods); p.Text != nil {
+		s.Period = &p
+	}
 	return s
 }
 
-// holder returns the holder of the lock, if there is one. The servers that did not answer may know it too.
-func (b *Backend) holder(states []state) (backend.Holder, bool) {
-	h, votes := holderOf(states)
-	if silent := len(b.servers) - len(states); votes == 0 || votes+silent < b.majority() {
-		return backend.Holder{}, false
-	}
-	return h, true
+// holders returns the holders of the lock. The servers that did not answer may know them too.
+func (b *Backend) holders(states []state) []lease {
+	silent := len(b.servers) - len(states)
+	return elected(states, b.majority()-silent)
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/redis"
+	"github.com/dlock/dlock/internal/rediscommon"
 )
 
 // Options say where the servers are.
@@ -17,6 +18,11 @@ type Options struct {
 	Namespace string
 	Servers   []redis.Options
 
+	// Nodes counts if Servers is empty.
+	//
+	// Deprecated: use Servers.
+	Nodes []redis.Options
+
 	Warn   func(msg string) // prints a warning about a risk for locks; may be nil
 	Detail func(msg string) // prints which servers do not work; may be nil
 
@@ -24,12 +30,14 @@ type Options struct {
 }
 
 // schemes lists the URLs of this service. With two servers, locks would not survive the loss of one.
-var schemes = []backend.Scheme{
-	{Name: "redlock", Form: form, Port: redis.ServerPort, MinHosts: 3, MaxHosts: backend.AnyHosts, Logins: true, Options: options},
-	{Name: "redlocks", Form: form, Port: redis.ServerPort, MinHosts: 3, MaxHosts: backend.AnyHosts, Logins: true, Options: options, TLS: true},
-}
+var schemes = []backend.Scheme{scheme("redlock", false), scheme("redlocks", true)}
 
-var options = []string{"db"}
+func scheme(name string, encrypted bool) backend.Scheme {
+	return backend.Scheme{
+		Name: name, Form: form, Port: redis.ServerPort, MinHosts: 3, MaxHosts: backend.AnyHosts, Logins: true, TLS: encrypted,
+		Options: rediscommon.NetworkOptions, Ignored: rediscommon.Ignored,
+	}
+}
 
 const form = "redlock://HOST:6379,HOST:6379,HOST:6379/DB, with three or more independent servers"
 
@@ -41,12 +49,13 @@ func Open(raw string, s backend.Settings) (backend.Backend, error) {
 	}
 	opts.Namespace, opts.Warn, opts.Detail = s.NamespaceOr("dlock"), s.Warn, s.Detail
 	opts.Reload = backend.Reload(s, ParseURL)
+	rediscommon.WarnOfDatabases(raw, schemes, s)
 	return New(opts), nil
 }
 
 // ParseURL parses a backend URL. docs/backends/redlock.md describes them. Errors are ErrInvalid.
 func ParseURL(raw string) (Options, error) {
-	a, err := backend.ParseAddress(raw, schemes)
+	a, err := rediscommon.ParseAddress(raw, schemes)
 	if err != nil {
 		return Options{}, err
 	}
@@ -60,6 +69,9 @@ func ParseURL(raw string) (Options, error) {
 		server, err := redis.ParseServer(one)
 		if err != nil {
 			return o, err
+		}
+		if server.Replicas > 0 {
+			return o, backend.InvalidURL("?replicas is for redis://. Redlock counts a majority of independent servers")
 		}
 		o.Servers = append(o.Servers, server)
 	}

@@ -11,6 +11,8 @@
 // holder gets a fencing token. And the lock remembers the last run. For the last two, a new holder writes
 // to a majority of the servers once more before it counts as holder.
 //
+// Shared holders each need a majority too. A slots holder needs the same numbered slot on a majority.
+//
 // Two commands never run at once under these assumptions:
 //
 //   - A server that has lost its data stays down until all leases have ended that it may have known.
@@ -28,6 +30,8 @@ package redlock
 import (
 	"context"
 	"errors"
+	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -51,16 +55,21 @@ type Backend struct {
 }
 
 var (
-	_ backend.Backend   = (*Backend)(nil)
-	_ backend.Checker   = (*Backend)(nil)
-	_ backend.Counter   = (*Backend)(nil)
-	_ backend.Forgetter = (*Backend)(nil)
+	_ backend.Backend     = (*Backend)(nil)
+	_ backend.Checker     = (*Backend)(nil)
+	_ backend.Counter     = (*Backend)(nil)
+	_ backend.Forgetter   = (*Backend)(nil)
+	_ backend.Locator     = (*Backend)(nil)
+	_ backend.PeriodStore = (*Backend)(nil)
 )
 
 // New returns a Backend. It connects when it is first used.
 func New(opts Options) *Backend {
 	if opts.Detail == nil {
 		opts.Detail = func(string) {}
+	}
+	if len(opts.Servers) == 0 {
+		opts.Servers = opts.Nodes
 	}
 	b := &Backend{opts: opts, clock: boottime.Now}
 	b.life, b.end = context.WithCancel(context.Background())
@@ -74,9 +83,21 @@ func New(opts Options) *Backend {
 // Limits returns what the service can do.
 func (b *Backend) Limits() backend.Limits {
 	return backend.Limits{
-		Kind: "redlock", Address: b.opts.address(), Modes: []backend.Kind{backend.Exclusive}, Unordered: true,
+		Kind: "redlock", Address: b.opts.address(), Modes: backend.AllModes, Unordered: true,
 		MinTTL: time.Second, MaxTTL: backend.MaxTTL, Memory: redis.Memory,
 	}
+}
+
+// Locate returns the servers, the database and the key of a lock.
+func (b *Backend) Locate(name string) []backend.Location {
+	var addrs []string
+	for _, s := range b.servers {
+		addrs = append(addrs, s.Locate(name)[0].Value)
+	}
+	slices.Sort(addrs)
+	list := b.servers[0].Locate(name)
+	list[0].Value = strings.Join(addrs, ",")
+	return list
 }
 
 // Requests returns the number of commands that all servers have executed.

@@ -2,7 +2,7 @@ package redlock
 
 import (
 	"context"
-	_ "embed"
+	"embed"
 	"errors"
 	"fmt"
 	"slices"
@@ -14,10 +14,13 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/redis"
+	"github.com/dlock/dlock/internal/limited"
+	"github.com/dlock/dlock/internal/rediscommon"
 )
 
 const (
-	requestLimit = 2 * time.Second        // for one request to one server
+	requestLimit = 2 * time.Second        // for one request about a lease to one server
+	queryLimit   = 10 * time.Second       // for other requests, which may have to connect first
 	lateLimit    = 50 * time.Millisecond  // for the other servers after a majority has decided
 	reportLimit  = time.Second            // the same if every server should answer: inspect, doctor, release --force, Forget
 	takeLimit    = 500 * time.Millisecond // for a take that a release must not overtake
@@ -26,10 +29,20 @@ const (
 // limitOf returns the time limit of a request about a lease of length ttl.
 func limitOf(ttl time.Duration) time.Duration { return min(ttl/4, requestLimit) }
 
-//go:embed lock.lua
-var lockLua string
+//go:embed lua/*.lua
+var luaFiles embed.FS
 
-var lockScript = sync.OnceValue(func() *goredis.Script { return goredis.NewScript(lockLua) })
+var lockScript = sync.OnceValue(func() *goredis.Script {
+	text := rediscommon.Lua()
+	for _, file := range []string{"state", "leases", "take", "period", "lock"} {
+		part, err := luaFiles.ReadFile("lua/" + file + ".lua")
+		if err != nil {
+			panic(err) // the file is part of the program
+		}
+		text += string(part)
+	}
+	return goredis.NewScript(text)
+})
 
 // server is one of the Redis servers.
 type server struct {
@@ -48,25 +61,40 @@ type sameServerError struct{ other int } // index of its other name
 // Error returns a message without the names.
 func (*sameServerError) Error() string { return "the server is in the list twice" }
 
-// run runs an operation of lock.lua.
+// run runs an operation of the script.
 func (s *server) run(ctx context.Context, keys []string, operation string, args ...any) (redis.Reply, error) {
 	reply, err := s.Run(ctx, lockScript(), keys, append([]any{operation}, args...)...)
 	if err != nil {
 		return nil, err
 	}
+	return reply, s.refusal(keys[keyLock], reply)
+}
+
+// refusal returns the error for an answer about the lock with this key, or nil if the operation was done.
+func (s *server) refusal(key string, reply redis.Reply) error {
+	unreadable := func(why string) error {
+		msg := fmt.Sprintf("%s: %s or a key beside it %s", s.Address(), key, why)
+		return &backend.ServiceError{Msg: msg, Kind: backend.ErrUnavailable, Final: true, Unchanged: true}
+	}
 	switch status := reply.Text(0); status {
 	case "done":
-		return reply, nil
+		return nil
 	case "busy":
-		return reply, errBusy
+		return errBusy
 	case "lost":
-		return nil, backend.ErrLost
+		return backend.ErrLost
 	case "revoked":
-		return nil, backend.ErrRevoked
+		return backend.RevokedBy(reply.Text(1))
 	case "twice":
-		return nil, &sameServerError{int(reply.Number(1))}
+		return &sameServerError{int(reply.Number(1))}
+	case "newer":
+		return backend.NewerFormat("the lock on "+s.Address(), int(reply.Number(1)), rediscommon.Format)
+	case "large":
+		return unreadable("is " + limited.TooLarge(limited.Record).Error())
+	case "unreadable":
+		return unreadable("holds something other than a lock")
 	default:
-		return nil, &backend.ServiceError{Msg: fmt.Sprintf("%s refused a request as %q", s.Address(), status), Kind: backend.ErrUnavailable}
+		return &backend.ServiceError{Msg: fmt.Sprintf("%s refused a request as %q", s.Address(), status), Kind: backend.ErrUnavailable}
 	}
 }
 

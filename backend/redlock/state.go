@@ -1,54 +1,116 @@
 package redlock
 
 import (
+	"cmp"
 	"encoding/json"
+	"slices"
 	"strconv"
 	"time"
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/record"
 	"github.com/dlock/dlock/backend/redis"
+	"github.com/dlock/dlock/internal/stored"
 )
 
 // claim describes a holder, or a request that may become one.
 type claim struct {
-	Token string        `json:"token"`
-	TTL   time.Duration `json:"ttl"`
-	Owner backend.Owner `json:"owner"`
+	Token string
+	TTL   time.Duration
+	Owner backend.Owner
+
+	mode                    backend.Mode
+	slot                    int // from 1, or 0 in other modes
+	unknown, unknownInOwner stored.Unknown
+}
+
+// storedClaim is the JSON of a claim.
+type storedClaim struct {
+	Token string          `json:"token"`
+	TTL   time.Duration   `json:"ttl"`
+	Owner json.RawMessage `json:"owner"`
+}
+
+func parseClaim(text string) (c claim, err error) {
+	var s storedClaim
+	if c.unknown, err = stored.Unmarshal([]byte(text), &s); err != nil {
+		return c, err
+	}
+	c.Token, c.TTL = s.Token, s.TTL
+	c.unknownInOwner, err = stored.Unmarshal(s.Owner, &c.Owner)
+	return c, err
+}
+
+func (c claim) encodeOwner() []byte {
+	text, _ := stored.Marshal(c.Owner, c.unknownInOwner) // cannot fail
+	return text
+}
+
+func (c claim) encode() []byte {
+	text, _ := stored.Marshal(storedClaim{c.Token, c.TTL, c.encodeOwner()}, c.unknown) // cannot fail
+	return text
+}
+
+// grouped reports whether the mode has several holders.
+func (c claim) grouped() bool { return c.mode.Kind == backend.Shared || c.mode.Kind == backend.Slots }
+
+// lease is what one server knows about one holder.
+type lease struct {
+	claim                 // without a token for other programs
+	value   string        // the token, also of other programs
+	left    time.Duration // negative if it has no end
+	held    time.Duration // negative if unknown
+	fence   uint64        // 0 if unknown
+	revoked bool
+	quiet   bool // no server will announce its release
 }
 
 // state is what one server knows about a lock.
 type state struct {
-	token   string        // in the key that all Redlock programs use
-	left    time.Duration // of its lease, negative if it has none
-	taken   bool
-	claim   claim         // of the holder. Other programs leave none
-	held    time.Duration // negative if unknown
-	revoked bool
-
+	leases  []lease
 	history history
-	age     time.Duration // of the history
-	fence   uint64        // last fencing token, or 0 if none is known
-	micros  uint64        // time of the server
+	runs    []groupRun
+	fence   uint64 // last fencing token, or 0 if none is known
+	micros  uint64 // time of the server
+	size    int64  // of the value in the lock's key
 }
 
-// parseState reads the result of the function view in lock.lua.
+// parseState reads the result of the function view in lua/state.lua.
 func parseState(r redis.Reply) state {
-	const noKey = -2
-	s := state{
-		token: r.Text(0), left: backend.Millis(r.Number(1)), taken: r.Number(1) != noKey,
-		held: micros(r.Number(6)), age: micros(r.Number(4)), micros: uint64(max(r.Number(8), 0)),
+	s := state{fence: parseFence(r.Text(3)), micros: uint64(max(r.Number(6), 0)), runs: parseGroupRuns(r.List(7)), size: r.Number(8)}
+	var h history
+	if unknown, err := stored.Unmarshal([]byte(r.Text(4)), &h); err == nil {
+		h.unknown = unknown
+		s.history = h.after(max(micros(r.Number(5)), 0))
 	}
-	s.fence, _ = strconv.ParseUint(r.Text(2), 10, 64)
-	if json.Unmarshal([]byte(r.Text(3)), &s.history) != nil {
-		s.history = history{}
+	mode := backend.Mode{Kind: cmp.Or(backend.Kind(r.Text(1)), backend.Exclusive)}
+	mode.N, _ = strconv.Atoi(r.Text(2))
+	for i := range r.List(0) {
+		l := parseLease(r.List(0).List(i), mode)
+		if l.Token != "" && l.Token == s.history.Token {
+			l.fence = s.history.Fence
+		}
+		s.leases = append(s.leases, l)
 	}
-	if json.Unmarshal([]byte(r.Text(5)), &s.claim) != nil || !s.taken || s.claim.Token != s.token {
-		s.claim, s.held = claim{Owner: backend.Owner{Kind: backend.Foreign}}, -1
-	}
-	s.revoked = s.claim.Token != "" && s.claim.Token == r.Text(7)
-	s.history = s.history.after(max(s.age, 0))
 	return s
+}
+
+func parseLease(r redis.Reply, mode backend.Mode) lease {
+	l := lease{value: r.Text(0), left: backend.Millis(r.Number(1)), held: -1, quiet: true}
+	l.Owner.Kind = backend.Foreign
+	if c, err := parseClaim(r.Text(2)); err == nil && c.Token == l.value {
+		l.claim, l.held, l.revoked, l.fence, l.quiet = c, micros(r.Number(3)), r.Number(4) == 1, parseFence(r.Text(5)), r.Number(8) == 1
+	}
+	if r.Number(7) == 1 {
+		l.Owner.Kind, l.Owner.MinHold = backend.Detached, true
+	}
+	l.mode, l.slot = mode, int(r.Number(6))
+	return l
+}
+
+func parseFence(text string) uint64 {
+	n, _ := strconv.ParseUint(text, 10, 64)
+	return n
 }
 
 // micros converts a time in microseconds, which is negative if it is unknown.
@@ -59,104 +121,69 @@ func micros(n int64) time.Duration {
 	return record.Time(n).Sub(0)
 }
 
-// latest returns the history that was written last.
-func latest(states []state) (last history) {
-	for _, s := range states {
-		if s.history.replaces(last) {
-			last = s.history
-		}
+// longestTTL returns how long the holders may run if this server loses their leases.
+func (s state) longestTTL() (ttl time.Duration) {
+	for _, l := range s.leases {
+		ttl = max(ttl, l.TTL, l.left)
 	}
-	return last
+	return ttl
 }
 
-// holderOf returns the holder that most servers name, and how many do.
-func holderOf(states []state) (h backend.Holder, votes int) {
-	byToken := map[string][]state{}
-	var named []state
-	for _, s := range states {
-		if s.taken {
-			byToken[s.token] = append(byToken[s.token], s)
-		}
-		if len(byToken[s.token]) > len(named) {
-			named = byToken[s.token]
-		}
-	}
-	for i, s := range named {
-		if i == 0 || h.Token == "" { // a server that was restarted may not know the owner
-			h = s.holder()
-		}
-		h.Revoked = h.Revoked || s.revoked
-	}
-	if last := latest(named); last.Token == h.Token {
-		h.Fence = last.Fence
-	}
-	return h, len(named)
+// excludes reports whether l and o cannot both hold the lock.
+func (l lease) excludes(o lease) bool {
+	return l.mode != o.mode || !l.grouped() || l.value == o.value || l.slot != 0 && l.slot == o.slot
 }
 
-func (s *state) holder() backend.Holder {
+// elected returns the leases that at least so many servers name, the oldest first. Of leases that exclude each other,
+// it returns the one that most servers name.
+func elected(states []state, votes int) (winners []lease) {
+	type identity struct {
+		value string
+		slot  int
+	}
+	position := map[identity]int{}
+	var named [][]lease
+	for _, s := range states {
+		for _, l := range s.leases {
+			id := identity{l.value, l.slot}
+			if _, known := position[id]; !known {
+				position[id], named = len(named), append(named, nil)
+			}
+			named[position[id]] = append(named[position[id]], l)
+		}
+	}
+	slices.SortStableFunc(named, func(a, b []lease) int { return len(b) - len(a) })
+	for _, copies := range named {
+		if l := merge(copies); len(copies) >= votes && !slices.ContainsFunc(winners, l.excludes) {
+			winners = append(winners, l)
+		}
+	}
+	slices.SortStableFunc(winners, func(a, b lease) int { return cmp.Compare(b.held, a.held) })
+	return winners
+}
+
+// merge combines what several servers know about one holder. Each may have missed a change, or lost the owner.
+func merge(copies []lease) lease {
+	l := copies[0]
+	for _, c := range copies[1:] {
+		if l.Token == "" || c.Owner.MinHold {
+			l, c = c, l
+		}
+		l.fence, l.revoked = max(l.fence, c.fence), l.revoked || c.revoked
+	}
+	return l
+}
+
+func (l lease) holder() backend.Holder {
 	return backend.Holder{
-		Token: s.claim.Token, Owner: s.claim.Owner, Mode: backend.Mode{Kind: backend.Exclusive},
-		Held: s.held, Leased: s.left >= 0, Left: s.left,
+		Token: l.Token, Owner: l.Owner, Mode: l.mode, Fence: l.fence, Held: l.held,
+		Leased: l.left >= 0, Left: l.left, Revoked: l.revoked, Tail: l.Owner.MinHold,
 	}
 }
 
-// history is what a lock remembers about the commands that ran under it. Each holder reads it when it
-// takes the lock, and writes its own to a majority of the servers before it counts as holder. So the
-// history with the largest fencing token among those of any majority is the latest.
-//
-// The servers' clocks may differ, so all times are relative: a history is as old as its entry on the server.
-type history struct {
-	Fence uint64           `json:"fence"`
-	Token string           `json:"token"`
-	Run   *backend.LastRun `json:"run,omitempty"`  // of the holder that wrote this, until it releases the lock
-	Last  *backend.LastRun `json:"last,omitempty"` // the run before
-}
-
-// after returns the history as it is after some more time.
-func (h history) after(d time.Duration) history {
-	h.Run, h.Last = later(h.Run, d), later(h.Last, d)
-	return h
-}
-
-func later(r *backend.LastRun, d time.Duration) *backend.LastRun {
-	if r == nil {
-		return nil
+func holdersOf(leases []lease) (list []backend.Holder) {
+	for _, l := range leases {
+		list = append(list, l.holder())
 	}
-	c := *r
-	c.Ago += d
-	return &c
-}
-
-// replaces reports whether h was written after o. The end of a run replaces its beginning.
-func (h history) replaces(o history) bool {
-	return h.Fence > o.Fence || h.Fence == o.Fence && h.Run == nil && o.Run != nil
-}
-
-// lastBefore returns the last run before the holder with this token. A holder that did not release the
-// lock has crashed or lost it, so its run has no result.
-func (h history) lastBefore(token string) *backend.LastRun {
-	if h.Run == nil || h.Token == token {
-		return h.Last
-	}
-	return h.Run
-}
-
-// next returns the history to write for a new holder.
-func (h history) next(fence uint64, c claim) history {
-	n := history{Fence: fence, Token: c.Token, Last: h.lastBefore(c.Token)}
-	if c.Owner.Kind == backend.Run {
-		n.Run = &backend.LastRun{Host: c.Owner.Host, AfterSuccess: n.Last.SinceSuccess()}
-	}
-	return n
-}
-
-// released returns the history to write when the holder releases the lock.
-func (h history) released(ran *backend.Result) history {
-	if ran != nil && h.Run != nil {
-		run := *h.Run
-		run.Result = ran
-		h.Last = &run
-	}
-	h.Run = nil
-	return h
+	return list
 }

@@ -29,11 +29,19 @@ func TestHolder(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			var states []state
 			for _, token := range tt.tokens {
-				states = append(states, state{taken: token != "", token: token, claim: claim{Token: token}})
+				var s state
+				if token != "" {
+					s.leases = []lease{{value: token, claim: claim{Token: token}}}
+				}
+				states = append(states, s)
 			}
 			b := &Backend{servers: make([]*server, tt.servers)}
-			if h, held := b.holder(states); h.Token != tt.want || held != (tt.want != "") {
-				t.Errorf("holder %q, %v; want %q", h.Token, held, tt.want)
+			got := ""
+			for _, l := range b.holders(states) {
+				got += l.Token
+			}
+			if got != tt.want {
+				t.Errorf("holders %q, want %q", got, tt.want)
 			}
 		})
 	}

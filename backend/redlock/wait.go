@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/rediscommon"
 )
 
 const (
@@ -22,9 +22,8 @@ type waiter struct {
 	messages   chan string     // announced releases; nil before the first wait
 	changes    chan int        // of subscribed
 	subscribed int             // number of servers
-	released   string          // last token that was announced
-	servers    int             // that announced it
-	holder     backend.Holder  // who had the lock at the last try. Without a token if this is unknown
+	announced  map[string]int  // by how many servers, for each release
+	holders    []lease         // at the last try, or nil if no majority named them
 	took       time.Duration   // that the last try took
 }
 
@@ -52,14 +51,21 @@ func (c *acquisition) Wait(ctx context.Context) error {
 			}
 		case message := <-c.messages:
 			token, waiters, _ := strings.Cut(message, " ")
-			if token != c.released {
-				c.released, c.servers = token, 0
-			}
-			if c.servers++; c.servers == c.b.majority() {
+			if c.hear(token) == c.b.majority() {
 				timer.Reset(c.turn(waiters))
 			}
 		}
 	}
+}
+
+// hear notes an announcement, and returns how many servers have made it.
+func (w *waiter) hear(token string) int {
+	const remembered = 1000
+	if w.announced == nil || len(w.announced) > remembered {
+		w.announced = map[string]int{}
+	}
+	w.announced[token]++
+	return w.announced[token]
 }
 
 // turn returns a random time that a waiter leaves to the others. If all waiters asked at once, each would get
@@ -71,15 +77,19 @@ func (w *waiter) turn(waiters string) time.Duration {
 
 // pause returns how long to wait without an announcement.
 func (c *acquisition) pause() time.Duration {
-	if c.holder.Token == "" || !c.holder.Leased || c.subscribed < c.b.majority() {
+	left, announces := longestWait, len(c.holders) > 0
+	for _, l := range c.holders {
+		left, announces = min(left, l.left), announces && !l.quiet
+	}
+	if !announces || left < 0 || c.subscribed < c.b.majority() {
 		return shortestPoll + rand.N(longestPoll-shortestPoll)
 	}
-	return min(c.holder.Left, longestWait) + rand.N(shortestPoll)
+	return left + rand.N(shortestPoll)
 }
 
 func (c *acquisition) subscribe() {
 	c.messages, c.changes = make(chan string), make(chan int)
-	channel := strings.TrimSuffix(c.keys[1], "m") + "c" // as in lock.lua
+	channel := rediscommon.SideKey(c.keys[keyMeta], "c") // as in lua/leases.lua
 	for _, s := range c.b.servers {
 		go s.Subscribe(c.life, channel, c.messages, c.changes)
 	}

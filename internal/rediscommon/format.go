@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/internal/limited"
 )
 
@@ -20,8 +19,8 @@ const Format = 2
 const MaxToken = 64 << 10
 
 // LargeValue describes a key with more than MaxToken bytes.
-func LargeValue(key string, size int64) string {
-	return fmt.Sprintf("the key %s has a value of %d bytes, which is probably another program's data: use another lock name", key, size)
+func LargeValue(key string) string {
+	return fmt.Sprintf("the key %s has a value of more than %d KiB, which is probably another program's data: use another lock name", key, MaxToken>>10)
 }
 
 // SideKey returns another key of the lock whose hash has the key meta.
@@ -29,12 +28,6 @@ func SideKey(meta, suffix string) string { return strings.TrimSuffix(meta, "m") 
 
 // PeriodKey returns the key for the period of a lock. No release accepts a lock name with ":d:" at this place.
 func PeriodKey(meta string) string { return SideKey(meta, "d:period") }
-
-// TrackedOwner is the stored owner of a holder whose run counts as backend.LastRun.Tracked, also after a crash.
-type TrackedOwner struct {
-	backend.Owner
-	Tracked bool `json:"tracked,omitempty"`
-}
 
 // Lua returns the first lines of all scripts, which declare the constants of this package.
 func Lua() string {
