@@ -1,15 +1,18 @@
 package tair
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/backend/record"
 	"github.com/dlock/dlock/internal/boottime"
+	"github.com/dlock/dlock/internal/rediscommon"
 )
 
 const (
@@ -26,16 +29,19 @@ func (b *Backend) Acquire(ctx context.Context, req backend.Request) (backend.Hol
 	if err != nil {
 		return nil, err
 	}
-	return contend.Acquire(ctx, req, &acquisition{b: b, keys: k, req: req, poll: firstPoll})
+	w := witness{key: rediscommon.WitnessKey(k.meta, req.Token)}
+	return contend.Acquire(ctx, req, &acquisition{b: b, keys: k, req: req, poll: firstPoll, witness: w})
 }
 
 // acquisition is the contend.Driver of one request.
 type acquisition struct {
-	b     *Backend
-	keys  keys
-	req   backend.Request
-	taken bool // the token may hold the lock
-	poll  time.Duration
+	b       *Backend
+	keys    keys
+	req     backend.Request
+	taken   bool // the token may hold the lock
+	poll    time.Duration
+	fence   uint64 // the largest fencing token so far
+	witness witness
 }
 
 // Try takes the lock if it is free.
@@ -45,7 +51,7 @@ func (c *acquisition) Try(ctx context.Context) (backend.Hold, error) {
 	}
 	sent := c.b.clock()
 	set := []any{"SET", c.keys.lock, c.req.Token, "NX", "PX", c.req.TTL.Milliseconds()}
-	replies, err := c.b.do(ctx, append([][]any{set}, view(c.keys)...)...)
+	replies, err := c.b.do(ctx, slices.Concat([][]any{set}, view(c.keys), c.witness.commands())...)
 	if err != nil {
 		c.taken = true
 		return nil, err
@@ -55,9 +61,22 @@ func (c *acquisition) Try(ctx context.Context) (backend.Hold, error) {
 	if err != nil {
 		return nil, err
 	}
-	if s.token != c.req.Token {
+	c.fence = max(c.fence, s.record.Fence)
+	if c.witness.vanished(replies[len(replies)-1]) {
+		return nil, cmp.Or(c.cover(ctx, s), error(&backend.BusyError{}))
+	}
+	if s.value != c.req.Token {
 		s.update()
-		return nil, &backend.BusyError{Holders: s.status(c.req.Name).Holders}
+		if !c.req.NoWait {
+			err = c.observe(ctx, s)
+		}
+		return nil, cmp.Or(err, error(&backend.BusyError{Holders: s.status(c.req.Name).Holders}))
+	}
+	if err := c.b.node.RefuseReplica(ctx); err != nil {
+		return nil, err
+	}
+	if c.witness.number > 0 {
+		s.also, c.witness.number = [][]any{{"DEL", c.witness.key}}, 0
 	}
 	h, err := c.record(ctx, s)
 	if err != nil {
@@ -83,15 +102,22 @@ func (c *acquisition) record(ctx context.Context, s *state) (*hold, error) {
 		if s.token != c.req.Token {
 			return c.tooSlow(sent)
 		}
-		s.update()
-		if len(s.record.Holders) == 0 { // fencing tokens grow even if the server has lost its last writes
-			s.record.RaiseFence(uint64(max(s.now, 1)) - 1)
-		}
-		got, err := s.record.Take(s.now, record.Claim{Token: c.req.Token, Mode: c.req.Mode, Owner: c.req.Owner, TTL: c.req.TTL})
+		got, err := c.enter(s, record.Claim{Token: c.req.Token, Mode: c.req.Mode, Owner: c.req.Owner, TTL: c.req.TTL})
 		h.grant = backend.Grant{Token: got.Token, Fence: got.Fence, Last: s.record.Last.Status(s.now)}
 		return err
 	})
 	return h, err
+}
+
+// enter adds the holder of the lock's key to the record.
+func (c *acquisition) enter(s *state, claim record.Claim) (record.Holder, error) {
+	s.update()
+	if len(s.record.Holders) == 0 { // fencing tokens grow even if the server has lost its last writes
+		s.record.RaiseFence(max(c.fence, uint64(max(s.now, 1))-1))
+	}
+	got, err := s.record.Take(s.now, claim)
+	s.raiseCounter(c.keys)
+	return got, err
 }
 
 func (c *acquisition) tooSlow(sent boottime.Instant) error {
@@ -113,5 +139,8 @@ func (c *acquisition) Withdraw(ctx context.Context) {
 	if c.taken {
 		_ = c.b.finish(ctx, c.keys, c.req.Token, nil)
 		_ = c.b.replace(ctx, c.keys, c.req.Token, 0)
+	}
+	if c.witness.number > 0 {
+		_, _ = c.b.do(ctx, []any{"DEL", c.witness.key})
 	}
 }

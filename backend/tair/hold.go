@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/google/uuid"
 	"github.com/redis/go-redis/v9"
 
 	"github.com/dlock/dlock/backend"
@@ -54,7 +53,37 @@ func (h *hold) Release(ctx context.Context, ran *backend.Result) error {
 		if err := h.b.finish(ctx, h.keys, h.grant.Token, ran); backend.Retryable(err) && !isFull(err) {
 			return err
 		}
-		return h.b.replace(ctx, h.keys, h.grant.Token, 0) // even if the record was deleted
+		return h.unlock(ctx) // even if the record was deleted
+	})
+}
+
+func (h *hold) unlock(ctx context.Context) error {
+	err := h.b.replace(ctx, h.keys, h.grant.Token, 0)
+	if errors.Is(err, backend.ErrLost) {
+		err = h.b.replace(ctx, h.keys, revokedMark+h.grant.Token, 0)
+	}
+	return err
+}
+
+// Detach stores the last run, and leaves a detached lock that ends after left.
+func (h *hold) Detach(ctx context.Context, left time.Duration, ran *backend.Result) error {
+	keep := left > 0
+	return contend.Release(ctx, func(ctx context.Context) error {
+		err := h.b.change(ctx, h.keys, nil, func(s *state) error {
+			s.update()
+			err := s.record.Detach(s.now, h.grant.Token, left, ran)
+			if err == nil {
+				keep = len(s.record.Holders) > 0 // unless it was revoked
+			}
+			return err
+		})
+		switch {
+		case backend.Retryable(err) && !isFull(err):
+			return err
+		case keep:
+			return h.b.replace(ctx, h.keys, h.grant.Token, left)
+		}
+		return h.unlock(ctx)
 	})
 }
 
@@ -81,7 +110,7 @@ func (b *Backend) Attach(ctx context.Context, name, token string, ttl time.Durat
 	}
 	s.update()
 	switch {
-	case token == "" || token != s.token || len(s.record.Holders) == 0:
+	case token == "" || token != s.token || s.value == tailMark+token || len(s.record.Holders) == 0:
 		return nil, backend.ErrLost
 	case s.record.Holders[0].Owner.Kind == backend.Run:
 		return nil, backend.ErrRunning
@@ -97,59 +126,29 @@ func (b *Backend) Revoke(ctx context.Context, name, prefix string, immediately b
 	if err != nil {
 		return found, err
 	}
-	released := false
+	var seen *state
 	err = b.change(ctx, k, nil, func(s *state) error {
 		s.update()
 		if s.token != "" && len(s.record.Holders) == 0 {
 			return fmt.Errorf("%w: another program holds this lock, and dlock does not release it. Its key is %s",
 				backend.ErrUnsupported, k.lock)
 		}
-		revoked, err := s.record.Revoke(s.now, prefix, immediately)
-		found, released = revoked.Status(s.now), len(s.record.Holders) == 0
+		revoked, err := s.record.RevokeBy(s.now, prefix, immediately, backend.Revoker(ctx))
+		found, seen = revoked.Status(s.now), s
+		if err == nil && s.old && len(s.record.Holders) > 0 {
+			return errOldRun
+		}
 		return err
 	})
-	if err == nil && released {
-		err = b.replace(ctx, k, found.Token, 0)
+	switch {
+	case errors.Is(err, errOldRun): // it may have renewed its lease meanwhile
+		ttl := max(seen.left, seen.record.Holders[0].TTL)
+		err = b.compare(ctx, "CAS", k.lock, seen.value, revokedMark+found.Token, "PX", ttl.Milliseconds())
+	case err == nil && len(seen.record.Holders) == 0:
+		err = b.replace(ctx, k, seen.value, 0)
 	}
 	return found, err
 }
 
-// Inspect returns the state of locks. Without names, it returns all listed locks.
-func (b *Backend) Inspect(ctx context.Context, names ...string) ([]backend.Status, error) {
-	return backend.InspectEach(ctx, names, b.node.Names, func(name string) (backend.Status, error) {
-		k, err := b.keys(name)
-		if err != nil {
-			return backend.Status{}, err
-		}
-		s, err := b.load(ctx, k)
-		if err != nil {
-			return backend.Status{}, err
-		}
-		s.update()
-		return s.status(name), nil
-	})
-}
-
-// forgetLimit is the lease of Forget.
-const forgetLimit = 3 * time.Second
-
-// Forget removes the record of a free lock. It takes the lock for that.
-func (b *Backend) Forget(ctx context.Context, name string) error {
-	k, err := b.keys(name)
-	if err != nil {
-		return err
-	}
-	if err := b.check(ctx, k); err != nil {
-		return err
-	}
-	token := uuid.NewString()
-	replies, err := b.do(ctx, []any{"SET", k.lock, token, "NX", "PX", forgetLimit.Milliseconds()}, []any{"GET", k.record})
-	if err != nil {
-		return err
-	}
-	if replies[0] == nil {
-		return fmt.Errorf("%w: the lock is held", backend.ErrInvalid)
-	}
-	_, err = b.do(ctx, []any{"DEL", k.record}, []any{"ZREM", k.index, name}, []any{"CAD", k.lock, token})
-	return err
-}
+// errOldRun means that the holder has format 1. It notices a revocation only in the lock's key.
+var errOldRun = errors.New("a run of format 1")

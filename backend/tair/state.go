@@ -2,24 +2,31 @@ package tair
 
 import (
 	"context"
-	"encoding/json"
+	"errors"
 	"fmt"
-	"slices"
 	"strconv"
 	"time"
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/record"
 	"github.com/dlock/dlock/backend/redis"
+	"github.com/dlock/dlock/internal/limited"
+	"github.com/dlock/dlock/internal/rediscommon"
 )
 
 // state is what the server knows about a lock.
 type state struct {
-	token  string        // of the holder, or empty if the lock is free
-	left   time.Duration // of the lease, negative if it has none
-	now    record.Time
-	stored string // the record as text, or empty if the key does not exist
-	record record.Record
+	value      string        // of the lock's key
+	token      string        // in that value, or empty if the lock is free
+	left       time.Duration // of the lease, negative if it has none
+	now        record.Time
+	stored     string // the record as text, or empty if the key does not exist
+	record     record.Record
+	old        bool   // the record has format 1
+	counter    uint64 // the last fencing token of format 1, or 0
+	period     string // as stored
+	periodLeft time.Duration
+	also       [][]any // commands that store sends with the record
 }
 
 // load returns the state of a lock.
@@ -31,25 +38,32 @@ func (b *Backend) load(ctx context.Context, k keys) (*state, error) {
 	return parse(k, replies)
 }
 
-// view returns the commands whose replies parse reads.
+// view returns the commands whose replies parse reads. They read one byte more than each limit.
 func view(k keys) [][]any {
-	return [][]any{{"GET", k.lock}, {"PTTL", k.lock}, {"GET", k.record}, {"TIME"}}
+	return [][]any{
+		{"GETRANGE", k.lock, 0, rediscommon.MaxToken}, {"PTTL", k.lock}, {"GETRANGE", k.record, 0, limited.Record}, {"TIME"},
+		{"HGET", k.meta, "f"}, {"GETRANGE", k.period, 0, rediscommon.MaxToken}, {"PTTL", k.period},
+	}
 }
 
 // parse reads a state. Other programs may have written anything into the keys.
-func parse(k keys, replies []any) (*state, error) {
-	s := &state{now: timeOf(replies[3])}
-	s.token, _ = replies[0].(string)
-	left, _ := replies[1].(int64)
-	s.left = backend.Millis(left)
-	s.stored, _ = replies[2].(string)
-	if s.stored == "" {
-		return s, nil
+func parse(k keys, r redis.Reply) (*state, error) {
+	s := &state{
+		value: r.Text(0), token: tokenIn(r.Text(0)), left: backend.Millis(r.Number(1)), stored: r.Text(2), now: timeOf(r[3]),
+		period: r.Text(5), periodLeft: backend.Millis(r.Number(6)),
 	}
-	if err := json.Unmarshal([]byte(s.stored), &s.record); err != nil {
+	if len(s.stored) > limited.Record {
+		msg := fmt.Sprintf("the key %s is %v", k.record, limited.TooLarge(limited.Record))
+		return nil, &backend.ServiceError{Msg: msg, Kind: backend.ErrUnavailable, Final: true}
+	}
+	if err := s.decode(); errors.Is(err, backend.ErrNewerFormat) {
+		return nil, err
+	} else if err != nil {
 		msg := fmt.Sprintf("the key %s does not belong to dlock", k.record)
 		return nil, &backend.ServiceError{Msg: msg, Kind: backend.ErrUnavailable, Err: err, Final: true}
 	}
+	s.counter, _ = strconv.ParseUint(r.Text(4), 10, 63)
+	s.record.RaiseFence(s.counter)
 	return s, nil
 }
 
@@ -71,7 +85,9 @@ func timeOf(reply any) record.Time {
 // release it.
 func (s *state) update() {
 	s.record.RemoveCrashed(func(h record.Holder) bool { return s.token == "" || h.Token != s.token })
+	s.record.Last = s.record.Last.NotAfter(s.now)
 	for i := range s.record.Holders {
+		applyMarks(&s.record.Holders[i], s.value)
 		if s.left >= 0 {
 			s.record.Holders[i].Expires = s.now.Add(max(s.left, time.Millisecond))
 		}
@@ -86,6 +102,9 @@ func (s *state) status(name string) backend.Status {
 			Owner: backend.Owner{Kind: backend.Foreign}, Mode: backend.Mode{Kind: backend.Exclusive},
 			Held: -1, Leased: s.left >= 0, Left: s.left,
 		}}
+	}
+	if p := s.periodRecord(); p.Text != nil {
+		status.Period = &p
 	}
 	return status
 }
@@ -111,23 +130,18 @@ func (b *Backend) change(ctx context.Context, k keys, known *state, edit func(*s
 
 // store stores the record, and reports false if somebody else has changed it since it was loaded.
 func (b *Backend) store(ctx context.Context, k keys, s *state) (bool, error) {
-	r := s.record
-	r.Holders = slices.Clone(r.Holders)
-	for i := range r.Holders {
-		r.Holders[i].Expires = 0 // the key of the lock expires
+	memory := redis.Memory
+	if len(s.record.Holders) > 0 {
+		memory += max(s.record.Holders[0].TTL, min(s.left, backend.MaxTTL))
 	}
-	text, err := json.Marshal(r)
-	if err != nil {
-		return false, err
-	}
-	now, memory := int64(s.now)/1000, redis.Memory.Milliseconds()
-	if len(r.Holders) > 0 {
-		memory += r.Holders[0].TTL.Milliseconds()
-	}
-	write := []any{"CAS", k.record, s.stored, string(text), "PX", memory}
-	if s.stored == "" {
-		write = []any{"SET", k.record, string(text), "NX", "PX", memory}
-	}
-	replies, err := b.do(ctx, write, []any{"ZREMRANGEBYSCORE", k.index, "-inf", now}, []any{"ZADD", k.index, now + memory, k.name})
-	return err == nil && (replies[0] == done || replies[0] == "OK"), err
+	memory = max(memory, s.periodLeft)
+	commands := append([][]any{swap(k.record, s.stored, s.encode(), memory)}, index(k, s.now, memory)...)
+	replies, err := b.do(ctx, append(commands, s.also...)...)
+	return err == nil && swapped(replies[0]), err
+}
+
+// index returns the commands that list a lock for some time.
+func index(k keys, now record.Time, keep time.Duration) [][]any {
+	ms := int64(now) / 1000
+	return [][]any{{"ZREMRANGEBYSCORE", k.index, "-inf", ms}, {"ZADD", k.index, ms + keep.Milliseconds(), k.name}}
 }

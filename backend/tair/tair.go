@@ -10,19 +10,23 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/redis"
 	"github.com/dlock/dlock/internal/boottime"
+	"github.com/dlock/dlock/internal/rediscommon"
 )
 
 // schemes lists the URLs of this service.
-var schemes = []backend.Scheme{
-	{Name: "tair", Form: "tair://HOST:6379/DB", Port: redis.ServerPort, MinHosts: 1, MaxHosts: 1, Options: []string{"db"}},
-	{Name: "tairs", Form: "tairs://HOST:6379/DB", Port: redis.ServerPort, MinHosts: 1, MaxHosts: 1, Options: []string{"db"}, TLS: true},
+var schemes = []backend.Scheme{scheme("tair", false), scheme("tairs", true)}
+
+func scheme(name string, encrypted bool) backend.Scheme {
+	return backend.Scheme{
+		Name: name, Form: name + "://HOST:6379/DB", Port: redis.ServerPort, MinHosts: 1, MaxHosts: 1, TLS: encrypted,
+		Options: rediscommon.NetworkOptions, Ignored: rediscommon.Ignored,
+	}
 }
 
 // Open returns the service that a URL names.
@@ -32,17 +36,21 @@ func Open(raw string, s backend.Settings) (backend.Backend, error) {
 		return nil, err
 	}
 	opts.Namespace, opts.Warn, opts.Reload = s.NamespaceOr("dlock"), s.Warn, backend.Reload(s, ParseURL)
+	rediscommon.WarnOfDatabases(raw, schemes, s)
 	return New(opts), nil
 }
 
 // ParseURL parses a backend URL. docs/backends/tair.md describes them. Errors are ErrInvalid.
 func ParseURL(raw string) (redis.Options, error) {
-	a, err := backend.ParseAddress(raw, schemes)
+	a, err := rediscommon.ParseAddress(raw, schemes)
 	if err != nil {
 		return redis.Options{}, err
 	}
 	o, err := redis.ParseServer(a)
 	o.Scheme = "tair"
+	if err == nil && o.Replicas > 0 {
+		err = backend.InvalidURL("?replicas is for redis://, which works on Tair too")
+	}
 	return o, err
 }
 
@@ -54,9 +62,11 @@ type Backend struct {
 }
 
 var (
-	_ backend.Backend   = (*Backend)(nil)
-	_ backend.Counter   = (*Backend)(nil)
-	_ backend.Forgetter = (*Backend)(nil)
+	_ backend.Backend     = (*Backend)(nil)
+	_ backend.Counter     = (*Backend)(nil)
+	_ backend.Forgetter   = (*Backend)(nil)
+	_ backend.Locator     = (*Backend)(nil)
+	_ backend.PeriodStore = (*Backend)(nil)
 )
 
 // New returns a Backend. It does not connect.
@@ -75,6 +85,9 @@ func (b *Backend) Limits() backend.Limits {
 // Requests returns the number of commands that the server has executed.
 func (b *Backend) Requests(ctx context.Context) (uint64, error) { return b.node.Requests(ctx) }
 
+// Locate returns the server, the database and the key of a lock.
+func (b *Backend) Locate(name string) []backend.Location { return b.node.Locate(name) }
+
 // Close closes the connections.
 func (b *Backend) Close() error { return b.node.Close() }
 
@@ -83,12 +96,14 @@ type keys struct {
 	name   string
 	lock   string // the token of the holder. Other programs use this key too
 	record string
+	period string
+	meta   string // a hash with the last fencing token of format 1
 	index  string // of all locks in the namespace
 }
 
 func (b *Backend) keys(name string) (keys, error) {
 	lock, meta, index, err := b.node.Keys(name)
-	return keys{name, lock, strings.TrimSuffix(meta, "m") + "o", index}, err
+	return keys{name, lock, rediscommon.SideKey(meta, "o"), rediscommon.PeriodKey(meta), meta, index}, err
 }
 
 // do sends commands together, and returns their replies.
@@ -117,13 +132,28 @@ const done = int64(1)
 // replace sets the expiry of the lock of token, or deletes the lock if ttl is 0. The error is ErrLost if token
 // does not hold the lock.
 func (b *Backend) replace(ctx context.Context, k keys, token string, ttl time.Duration) error {
-	command := []any{"CAD", k.lock, token}
-	if ttl > 0 {
-		command = []any{"CAS", k.lock, token, token, "PX", ttl.Milliseconds()}
+	if ttl == 0 {
+		return b.compare(ctx, "CAD", k.lock, token)
 	}
+	return b.compare(ctx, "CAS", k.lock, token, token, "PX", rediscommon.Millis(ttl))
+}
+
+// compare sends CAS or CAD. The error is ErrLost if the key has another value.
+func (b *Backend) compare(ctx context.Context, command ...any) error {
 	replies, err := b.do(ctx, command)
 	if err == nil && replies[0] != done {
 		err = backend.ErrLost
 	}
 	return err
 }
+
+// swap returns the command that replaces the value of a key, or creates the key if old is empty.
+func swap(key, old, text string, keep time.Duration) []any {
+	if old == "" {
+		return []any{"SET", key, text, "NX", "PX", keep.Milliseconds()}
+	}
+	return []any{"CAS", key, old, text, "PX", keep.Milliseconds()}
+}
+
+// swapped reports whether the command of swap has found the old value.
+func swapped(reply any) bool { return reply == done || reply == "OK" }

@@ -208,13 +208,20 @@ func TestConformance(t *testing.T) {
 			backendtest.Run(t, namespace, func(t *testing.T) backendtest.Service {
 				db++
 				url := fmt.Sprintf("tair://%s/%d", server.Addr(), db)
-				return backendtest.Service{Dial: func(namespace string) backend.Backend {
-					b, err := Open(url, backend.Settings{Namespace: namespace, NamespaceSet: true})
-					if err != nil {
-						t.Fatal(err)
-					}
-					return b
-				}}
+				admin := server.Database(db)
+				return backendtest.Service{
+					Wipe: func() { redistest.Do(t, admin, "flushdb") },
+					Newer: func(name string) {
+						redistest.Do(t, admin, "set", redistest.SideKey(namespace, name, "o"), `{"version":99,"holders":7}`)
+					},
+					Dial: func(namespace string) backend.Backend {
+						b, err := Open(url, backend.Settings{Namespace: namespace, NamespaceSet: true})
+						if err != nil {
+							t.Fatal(err)
+						}
+						return b
+					},
+				}
 			})
 		})
 	}
