@@ -1,9 +1,12 @@
 package redis
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"maps"
+	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -107,7 +110,7 @@ func TestRenamedCommand(t *testing.T) {
 
 // refusals are ways in which a server answers and does not work, with a word of its reason.
 var refusals = map[string][]any{
-	"replica":  {"replicaof", "127.0.0.1", "1"},
+	"replica":  {"replicaof", "127.0.0.1"},
 	"memory":   {"config", "set", "maxmemory", "1"},
 	"clients":  {"config", "set", "maxclients", "1"},
 	"replicas": {"config", "set", "min-replicas-to-write", "1"},
@@ -121,6 +124,9 @@ func TestRefusalIsNoSilence(t *testing.T) {
 		t.Run(word, func(t *testing.T) {
 			t.Parallel()
 			s := redistest.Start(t)
+			if word == "replica" {
+				order = append(order, redistest.Start(t).Port)
+			}
 			if err := s.Client().Do(t.Context(), order...).Err(); err != nil {
 				t.Fatal(err)
 			}
@@ -257,4 +263,22 @@ func TestRotationBehindSentinelsAndInACluster(t *testing.T) {
 			backendtest.MustRelease(t, next.Hold(t))
 		})
 	}
+}
+
+// TestVersionsAcceptTheDocumentedUser creates the user of the manual, and lets it work and check the server.
+func TestVersionsAcceptTheDocumentedUser(t *testing.T) {
+	t.Parallel()
+	page, err := os.ReadFile("../../docs/backends/redis.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var command []any
+	for word := range bytes.FieldsSeq(regexp.MustCompile(`(?m)^ACL SETUSER .*`).Find(page)) {
+		command = append(command, string(word))
+	}
+	s := redistest.Start(t)
+	redistest.Do(t, s.Client(), command...)
+	url, info := "redis://dlock:PASSWORD@"+s.Addr(), s.Client().Info(t.Context(), "server").Val()
+	works(t, fromURL(t, url))
+	finds(t, url, backend.OK, "version", cmp.Or(field(info, "valkey_version"), field(info, "redis_version")))
 }

@@ -22,17 +22,10 @@ const (
 // nodeLimit returns how long one of several servers may take, before the client library asks the next one.
 func (o *Options) nodeLimit() time.Duration { return 3 * time.Second << o.slowness }
 
-// silent swallows the client library's own log.
-type silent struct{}
-
-// Printf prints nothing: each event that matters reaches us as an error.
-func (silent) Printf(context.Context, string, ...any) {}
-
 // newClient returns a client for one server, for sentinels or for a cluster. The client never retries: dlock must know
 // of each request without an answer, since that request may still take the lock. A new connection sends only HELLO, and
 // SELECT unless the database is 0. Then the client calls onConnect.
 func newClient(o Options, r *role, onConnect func(context.Context, *redis.Conn) error) redis.UniversalClient {
-	redis.SetLogger(silent{})
 	switch {
 	case o.Master != "":
 		f := o.failover()

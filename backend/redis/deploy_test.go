@@ -115,6 +115,7 @@ func TestReplicas(t *testing.T) {
 	s := redistest.Sentinels(t)
 	fails(t, tryAcquire(t, use(t, Options{Master: "other", Addrs: s.SentinelAddrs()})), backend.ErrUnavailable, `the sentinels know no master "other"`)
 	fails(t, tryAcquire(t, use(t, Options{Master: s.Name, Addrs: []string{s.Master.Addr()}})), backend.ErrInvalid, "is not a sentinel")
+	fails(t, tryAcquire(t, at(t, s.SentinelAddrs()[0])), backend.ErrInvalid, "is a sentinel: use redis+sentinel://")
 	client := s.Master.Client()
 	b := fromURL(t, s.Master.URL()+"?replicas=1")
 	works(t, b)
@@ -199,6 +200,13 @@ func TestCluster(t *testing.T) {
 			b := fromURL(t, node.URL())
 			_, err := b.Acquire(t.Context(), backendtest.NoWait(backendtest.Request("one", backendtest.Exclusive)))
 			fails(t, err, backend.ErrInvalid, "is a node of a cluster: use redis+cluster:// in its URL")
+		}
+	})
+	t.Run("a shard without the index", func(t *testing.T) {
+		b := fromURL(t, c.NodeFor(t, "dlock:{job}").URL()+"?index=false")
+		works(t, b)
+		if names, err := b.names(t.Context()); err != nil || !slices.Contains(names, "job") {
+			t.Errorf("names %q, %v", names, err)
 		}
 	})
 	t.Run("a slot that is being moved", func(t *testing.T) {
@@ -384,6 +392,8 @@ func TestParseURL(t *testing.T) {
 		"rediss+sentinel://a/main/5":                    {"rediss+sentinel://a:26379/main/5", func(o Options) bool { return o.DB == 5 && o.TLS != nil }},
 		"redis+sentinel://a/m?sentinel-password=secret": {"redis+sentinel://a:26379/m", func(o Options) bool { return o.SentinelPassword == "secret" }},
 		"redis+cluster://u:secret@a:1,b:2":              {"redis+cluster://a:1,b:2", func(o Options) bool { return o.Cluster && o.Username == "u" }},
+		"redis+cluster://a/0":                           {"redis+cluster://a:6379", nil},
+		"redis://h?username=u&password=secret+":         {"redis://h:6379", func(o Options) bool { return o.Username == "u" && o.Password == "secret+" }},
 		"rediss+cluster://a":                            {"rediss+cluster://a:6379", nil},
 	} {
 		o, err := ParseURL(text)

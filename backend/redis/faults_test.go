@@ -146,7 +146,9 @@ var passingFaults = map[string]func(*site){
 	"scripts forgotten":    func(s *site) { s.do("script", "flush"); s.renew(); s.do("script", "flush") },
 	"out of memory":        func(s *site) { s.do("config", "set", "maxmemory", "1"); s.renew() },
 	"a replica for a while": func(s *site) {
-		s.do("replicaof", "127.0.0.1", "1")
+		primary := redistest.Start(s.T)
+		primary.Stop() // so that the replica keeps its data
+		s.do("replicaof", "127.0.0.1", primary.Port)
 		s.fail()
 		s.do("replicaof", "no", "one")
 	},

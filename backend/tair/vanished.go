@@ -71,13 +71,16 @@ func (c *acquisition) cover(ctx context.Context, s *state) error {
 	err := c.b.compare(ctx, "CAS", c.keys.lock, s.value, rediscommon.Placeholder, "PX", max(rediscommon.Millis(ttl), 1))
 	if err == nil {
 		c.witness.number = 0
-		err = c.b.change(ctx, c.keys, nil, func(s *state) error {
-			if s.token != rediscommon.Placeholder {
+		err = c.b.change(ctx, c.keys, nil, func(now *state) error {
+			if s = now; s.token != rediscommon.Placeholder {
 				return backend.ErrLost
 			}
 			_, err := c.enter(s, record.Claim{Token: s.token, Mode: c.req.Mode, Owner: rediscommon.PlaceholderOwner, TTL: ttl})
 			return err
 		})
+	}
+	if err == nil {
+		err = c.observe(ctx, s)
 	}
 	if errors.Is(err, backend.ErrLost) {
 		return nil

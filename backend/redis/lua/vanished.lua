@@ -15,7 +15,8 @@ local function has_vanished(witness)
   if witness_number(witness) < tonumber(seen) then return true end
   if value then return false end
   if kept == 0 then return now < tonumber(seen_stay) end -- forget.lua refuses while the waiter is in the queue
-  if expired then return same_holder and now + SLACK < tonumber(seen_lease) and not owner_has(expired, 'min_hold') end
+  -- A compatible program may release a detached lock with its token, but not a run.
+  if expired then return same_holder and now + SLACK < tonumber(seen_lease) and crashed(expired) ~= '' end
   return #ended > 0 and #redis.call('zrangebyscore', HOLDERS, now + SLACK, '+inf', 'limit', 0, 1) > 0
 end
 

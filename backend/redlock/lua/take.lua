@@ -61,7 +61,7 @@ function operations.take(s, request, owner)
   local last, server = last_attempt(s, r.token)
   if last == r.attempt and find(s, r.token) then return { 'twice', server } end
   if last >= r.attempt then return { 'lost' } end
-  local witness = r.witness > 0 and tonumber(redis.call('get', WITNESS)) or 0
+  local witness = r.waits and tonumber(redis.call('get', WITNESS)) or 0
   if r.lost_lease > 0 and witness < r.witness then
     if s.value and s.value ~= PLACEHOLDER then return { 'busy', view(s), 'lost' } end
     take_exclusive(s, { token = PLACEHOLDER, ttl = r.lost_lease, attempt = 0, server = r.server, owner = PLACEHOLDER_OWNER })
