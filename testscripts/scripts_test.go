@@ -150,7 +150,7 @@ func TestScripts(t *testing.T) {
 				files = append(files, scripts(t, "command")...)
 			}
 			if b.name == "redlock" {
-				files = append(exclusiveOnly(t, files), scripts(t, "exclusive")...)
+				files = slices.DeleteFunc(files, func(file string) bool { return needsQueue.MatchString(read(t, file)) })
 			}
 			runScripts(t, append(files, scripts(t, b.name)...), b.start(t), b.lease)
 		})
@@ -166,6 +166,9 @@ func scripts(t *testing.T, dir string) []string {
 	}
 	return files
 }
+
+// needsQueue matches scripts that need an ordered queue.
+var needsQueue = regexp.MustCompile(`--max-waiters|ahead|\bwaiters\b`)
 
 // otherModes matches scripts that need shared locks, slots or an ordered queue.
 var otherModes = regexp.MustCompile(`-s |--shared|--slots|--max-waiters|ahead`)
