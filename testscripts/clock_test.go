@@ -21,17 +21,21 @@ var wallClock = regexp.MustCompile(`\.Unix(Milli|Micro|Nano)?\(\)|\.Round\(0\)|t
 
 // wallClockFiles may use the wall clock, but not for the end of a lease.
 var wallClockFiles = map[string]string{
-	"../backend/file/period.go":        "the starts of periodic jobs",
-	"../backend/file/boot.go":          "last runs before a reboot, and the first fencing token after it",
-	"../backend/zookeeper/inspect.go":  "times to show",
-	"../backend/postgres/check.go":     "the time of the server in dlock doctor",
-	"../backend/postgres/wire.go":      "a moment in the past, which cancels a read",
-	"../backend/record/httpclock.go":   "times to show, and the last run",
-	"../backend/kubernetes/lease.go":   "whether a holder crashed more than a minute ago, by the clock of the API servers",
-	"../internal/schedule/job.go":      "the starts of periodic jobs",
-	"../internal/schedule/period.go":   "calendar periods",
-	"../internal/status/prometheus.go": "times to show",
-	"../internal/acquire/replace.go":   "which run with --replace is newer, on a service without a queue",
+	"../backend/file/period.go":           "the starts of periodic jobs",
+	"../backend/file/boot.go":             "last runs before a reboot, and the first fencing token after it",
+	"../backend/zookeeper/inspect.go":     "times to show",
+	"../backend/zookeeper/serverclock.go": "times to show, and periods",
+	"../backend/zookeeper/period.go":      "the starts of periodic jobs",
+	"../backend/etcd/period.go":           "the starts of periodic jobs",
+	"../backend/consul/period.go":         "the starts of periodic jobs",
+	"../backend/postgres/check.go":        "the time of the server in dlock doctor",
+	"../backend/postgres/wire.go":         "a moment in the past, which cancels a read",
+	"../backend/record/httpclock.go":      "times to show, and the last run",
+	"../backend/kubernetes/lease.go":      "whether a holder crashed more than a minute ago, by the clock of the API servers",
+	"../internal/schedule/job.go":         "the starts of periodic jobs",
+	"../internal/schedule/period.go":      "calendar periods",
+	"../internal/status/prometheus.go":    "times to show",
+	"../internal/acquire/replace.go":      "which run with --replace is newer, on a service without a queue",
 }
 
 // TestNoDeadlineByTheWallClock reads the code, because a test cannot set the clock of the machine.
