@@ -38,10 +38,11 @@ func (l *lastSeen) vanished(r *Record, s *snapshot) bool {
 	return s.Now.Add(patience) < min(l.record.Queue[i].Expires, l.at.Add(answerLimit))
 }
 
-// placeholder returns a holder that stands for all who may have had the lock when it vanished: the holders, and the
-// waiters ahead. Each may have renewed just before, so the longest TTL counts from now. It reports false if that is over.
-func (l *lastSeen) placeholder(now Time) (Holder, bool) {
-	candidates := slices.Clone(l.record.Holders)
+// placeholder returns a holder that stands for all who may have had the lock when it vanished: the holders that r
+// lacks, and the waiters ahead. Each may have renewed just before, so the longest TTL counts from now. It reports false
+// if that is over.
+func (l *lastSeen) placeholder(r *Record, now Time) (Holder, bool) {
+	candidates := slices.DeleteFunc(slices.Clone(l.record.Holders), func(h Holder) bool { return r.holder(h.Token) != nil })
 	for _, w := range l.record.Queue {
 		if w.Token == l.token {
 			break
@@ -74,7 +75,12 @@ func (l *lastSeen) honour(r *Record, s *snapshot) error {
 	if s.NoTable && l.missing.IsZero() {
 		l.missing = boottime.Now()
 	}
-	h, needed := l.placeholder(s.Now)
+	for _, seen := range l.record.Holders {
+		if h := r.holder(seen.Token); h != nil { // it keeps the lock, but its last renewal may be lost
+			h.Expires = max(h.Expires, s.Now.Add(max(seen.TTL, seen.Expires.Sub(l.at))))
+		}
+	}
+	h, needed := l.placeholder(r, s.Now)
 	switch other := r.holder(h.Token); {
 	case !needed:
 	case s.NoTable:
