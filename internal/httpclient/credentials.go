@@ -92,15 +92,15 @@ func (c *Credentials[T]) Refused() {
 // Prepare gets the credentials before the first try to take a lock, whose time limit is shorter. Meanwhile, it tells
 // backend.Request.Failed what it waits for. It leaves errors that may pass to the tries.
 func (c *Credentials[T]) Prepare(ctx context.Context, tell func(error)) error {
-	soon, cancel := context.WithTimeout(ctx, quickFetch)
+	longer, stop := backend.AtLeast(ctx, backend.LoginLimit)
+	defer stop()
+	soon, cancel := context.WithTimeout(longer, quickFetch)
 	defer cancel()
 	_, err := c.Get(soon)
 	if backend.Retryable(err) && soon.Err() != nil {
 		waiting := backend.Failures{Tell: tell}
 		_ = waiting.Add(err)
 		defer waiting.End()
-		longer, cancel := backend.AtLeast(ctx, backend.LoginLimit)
-		defer cancel()
 		_, err = c.Get(longer)
 	}
 	if backend.Retryable(err) {
