@@ -4,24 +4,25 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/md5"
 	"crypto/sha256"
+	"encoding/base64"
+	"encoding/xml"
 	"errors"
-	"html"
-	"io"
-	"net"
 	"net/http"
 	"net/url"
-	"os"
 	"slices"
-	"strings"
 	"time"
 
+	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/smithy-go/aws-http-auth/credentials"
 	"github.com/aws/smithy-go/aws-http-auth/sigv4"
 	"github.com/aws/smithy-go/aws-http-auth/v4"
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/record"
+	"github.com/dlock/dlock/internal/httpclient"
+	"github.com/dlock/dlock/internal/limited"
 )
 
 // request is one request to the store.
@@ -30,36 +31,18 @@ type request struct {
 	key      string // empty for the bucket
 	query    url.Values
 	body     []byte
-	replaces string // ETag of the object that a PUT may replace; empty if there must be none
+	replaces string // ETag that the object must have. A PUT without one may only create the object
 }
-
-// longestAnswer is more than a lock with thousands of waiters needs, or a list of a thousand locks.
-const longestAnswer = 16 << 20
 
 // answer is the answer to a request.
 type answer struct {
-	body []byte
-	etag string
-	now  record.Time // clock of the store
+	status int
+	body   []byte
+	etag   string
+	now    record.Time // clock of the store
 
 	refused bool // a condition was not met: somebody else has changed the object
 }
-
-// all returns the texts of all elements with this name. The XML of S3 is simple enough for that, and encoding/xml would
-// slow down each start of dlock.
-func (a answer) all(element string) (texts []string) {
-	for rest, found := string(a.body), true; ; {
-		var text string
-		if _, rest, found = strings.Cut(rest, "<"+element+">"); !found {
-			return texts
-		}
-		text, rest, _ = strings.Cut(rest, "</")
-		texts = append(texts, html.UnescapeString(text))
-	}
-}
-
-// first returns the text of the first element with this name, or "".
-func (a answer) first(element string) string { return append(a.all(element), "")[0] }
 
 // refusal is an answer that reports a failure.
 type refusal struct {
@@ -78,144 +61,95 @@ func code(err error) string {
 	return ""
 }
 
-// session is what requests need beside the URL of the locks.
-type session struct {
-	region   string
-	endpoint *url.URL // nil for Amazon
-	login    credentials.Credentials
-	refresh  time.Time // when to look for a newer login, if this one expires
-}
-
-// connect returns a session. It sends no request to the store. The URL takes precedence over the settings of Amazon's tools.
-func (o Options) connect(ctx context.Context) (*session, error) {
-	p := readProfile()
-	s := session{region: cmp.Or(o.Options["region"], os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"), p["region"], "us-east-1")}
-	endpoint := cmp.Or(o.Options["endpoint"], os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"), p["endpoint_url"])
-	var err error
-	if s.endpoint, err = parseEndpoint(endpoint); err != nil {
-		return nil, err
-	}
-	login, err := o.findLogin(ctx, p)
-	return s.with(login), err
-}
-
-// findLogin returns the keys in the URL, or else those of Amazon's tools.
-func (o Options) findLogin(ctx context.Context, p profile) (credentials.Credentials, error) {
-	if o.User != "" {
-		return credentials.Credentials{AccessKeyID: o.User, SecretAccessKey: o.Password}, nil
-	}
-	return p.findLogin(ctx)
-}
-
-const (
-	refreshBefore = 5 * time.Minute  // the end of a login
-	refreshPause  = 30 * time.Second // between two tries
-)
-
-// with returns the session with another login. Region and endpoint stay: a lock cannot move to another store.
-func (s session) with(login credentials.Credentials) *session {
-	s.login, s.refresh = login, login.Expires.Add(-refreshBefore)
-	if soon := time.Now().Add(refreshPause); s.refresh.Before(soon) {
-		s.refresh = soon
-	}
-	return &s
-}
-
-// current returns the session for the next request.
-func (b *Backend) current(ctx context.Context) (*session, error) {
-	s := b.session.Load()
-	if s == nil {
-		first, err := b.opts.connect(ctx)
-		if err != nil {
-			return nil, err
-		}
-		b.session.CompareAndSwap(nil, first)
-		return b.session.Load(), nil
-	}
-	now := time.Now()
-	if s.login.Expires.IsZero() || now.Before(s.refresh) || !b.session.CompareAndSwap(s, s.with(s.login)) {
-		return b.session.Load(), nil // there is nothing to do, or another request does it
-	}
-	if now.Before(s.login.Expires) {
-		go b.renewLogin(context.WithoutCancel(ctx), b.opts) // may take long, and the old login still works
-	} else {
-		b.renewLogin(ctx, b.opts)
-	}
-	return b.session.Load(), nil
-}
-
-// renewLogin looks for the login again. Without one, the old login stays.
-func (b *Backend) renewLogin(ctx context.Context, o Options) {
-	if login, err := o.findLogin(ctx, readProfile()); err == nil {
-		b.session.Store(b.session.Load().with(login))
-	}
-}
-
-// send sends a request. If the store refuses a login that it accepted before, the login is read again.
+// send sends a request. If the store refuses keys that it accepted before, they are read again.
 func (b *Backend) send(ctx context.Context, r request) (a answer, err error) {
-	err = b.reloader.Connect(b.opts.address(), func() error {
-		s, err := b.current(ctx)
-		if err != nil {
-			return b.translate(r.method, err)
-		}
-		a, err = b.sendOnce(ctx, s, r)
-		if refused, ok := errors.AsType[*refusal](err); ok && refused.Region != "" && refused.Region != s.region {
-			there := *s // the bucket is in another region
-			there.region = refused.Region
-			b.session.Store(&there)
-			a, err = b.sendOnce(ctx, &there, r)
-		}
-		return b.translate(r.method, err)
-	}, loginRefused, func(o Options) { b.renewLogin(ctx, o) })
-	return a, err
-}
-
-// noLogin is the code for a login that does not exist. The others come from the store.
-const noLogin = "NoLogin"
-
-// loginRefused reports whether another login may help.
-func loginRefused(err error) bool {
-	return slices.Contains([]string{noLogin, "ExpiredToken", "InvalidToken", "TokenRefreshRequired", "InvalidAccessKeyId", "SignatureDoesNotMatch"}, code(err))
-}
-
-func (b *Backend) sendOnce(ctx context.Context, s *session, r request) (a answer, err error) {
-	req, err := http.NewRequestWithContext(ctx, r.method, s.url(b.opts.Bucket, r), bytes.NewReader(r.body))
+	at, err := b.place()
 	if err != nil {
 		return a, err
 	}
-	req.Header.Set("User-Agent", "dlock")
-	req.Header.Set("Cache-Control", "no-cache") // an old answer would tell an old time
-	switch {
-	case r.method != http.MethodPut:
-	case r.replaces == "":
-		req.Header.Set("If-None-Match", "*")
-	default:
-		req.Header.Set("If-Match", r.replaces)
+	err = b.reloader.Connect(b.opts.address(), func() error {
+		keys, err := b.keys.Get(ctx)
+		if err != nil {
+			return err
+		}
+		region := *cmp.Or(b.region.Load(), &at.region)
+		a, err = b.sendOnce(ctx, at, region, keys, r)
+		if refused, ok := errors.AsType[*refusal](err); ok && isRegion(refused.Region) && refused.Region != region {
+			b.region.Store(&refused.Region)
+			a, err = b.sendOnce(ctx, at, refused.Region, keys, r)
+		}
+		return b.translate(r.method, err)
+	}, keysRefused, func(o Options) {
+		b.urlKeys.Store(&o.Login)
+		b.keys.Refused()
+	})
+	return a, err
+}
+
+// keysRefused reports whether other keys may help.
+func keysRefused(err error) bool {
+	return slices.Contains([]string{"ExpiredToken", "InvalidToken", "TokenRefreshRequired", "InvalidAccessKeyId", "SignatureDoesNotMatch"}, code(err))
+}
+
+func (b *Backend) sendOnce(ctx context.Context, at *place, region string, keys aws.Credentials, r request) (a answer, err error) {
+	ctx = httpclient.Repeatable(ctx) // a condition lets a write succeed only once
+	req, err := http.NewRequestWithContext(ctx, r.method, at.url(region, b.opts.Bucket, r), bytes.NewReader(r.body))
+	if err != nil {
+		return a, err
 	}
+	req.Header = b.header(r)
 	hash := sha256.Sum256(r.body)
-	err = sigv4.New().SignRequest(&sigv4.SignRequestInput{Request: req, PayloadHash: hash[:], Credentials: s.login, Service: "s3", Region: s.region},
+	signer := credentials.Credentials{AccessKeyID: keys.AccessKeyID, SecretAccessKey: keys.SecretAccessKey, SessionToken: keys.SessionToken}
+	err = sigv4.New().SignRequest(&sigv4.SignRequestInput{Request: req, PayloadHash: hash[:], Credentials: signer, Service: "s3", Region: region},
 		func(o *v4.SignerOptions) { o.DisableDoublePathEscape, o.AddPayloadHashHeader = true, true }) // as S3 expects it
 	if err != nil {
 		return a, err
 	}
-	resp, err := b.http.Do(req)
+	resp, err := at.http.Do(req)
 	if err != nil {
 		return a, err
 	}
-	defer resp.Body.Close()
-	if a.body, err = io.ReadAll(io.LimitReader(resp.Body, longestAnswer)); err != nil {
+	return readAnswer(r, resp)
+}
+
+func (b *Backend) header(r request) http.Header {
+	h := http.Header{}
+	set := func(name, value string) {
+		if value != "" {
+			h.Set(name, value)
+		}
+	}
+	set("User-Agent", "dlock")
+	set("Cache-Control", "no-cache") // an old answer would tell an old time
+	set("If-Match", r.replaces)
+	if r.method != http.MethodPut {
+		return h
+	}
+	if r.replaces == "" {
+		set("If-None-Match", "*")
+	}
+	sum := md5.Sum(r.body)
+	set("Content-MD5", base64.StdEncoding.EncodeToString(sum[:])) // a bucket with Object Lock demands it
+	set("X-Amz-Server-Side-Encryption", b.opts.Options["sse"])
+	set("X-Amz-Server-Side-Encryption-Aws-Kms-Key-Id", b.opts.Options["sse-kms-key-id"])
+	return h
+}
+
+func readAnswer(r request, resp *http.Response) (a answer, err error) {
+	a.status, a.etag = resp.StatusCode, resp.Header.Get("ETag")
+	if a.body, err = httpclient.ReadBody(resp, limited.Record); err != nil {
 		return a, err
 	}
-	now, err := record.HTTPTime(resp.Header.Get("Date"), time.Now())
-	if err != nil {
+	if a.now, err = record.HTTPTime(resp.Header.Get("Date"), time.Now()); err != nil {
 		return a, errors.New("an answer does not tell the time")
 	}
-	a.etag, a.now = resp.Header.Get("ETag"), now
-	if resp.StatusCode == http.StatusOK {
+	if a.status == http.StatusOK || a.status == http.StatusNoContent && r.method == http.MethodDelete {
 		return a, nil
 	}
-	failure := &refusal{a.first("Code"), a.first("Message"), cmp.Or(resp.Header.Get("X-Amz-Bucket-Region"), a.first("Region")), resp.StatusCode}
-	if r.method == http.MethodPut && conflicts(failure) {
+	failure := &refusal{status: a.status}
+	_ = xml.Unmarshal(a.body, failure) // a proxy may have answered
+	failure.Region = cmp.Or(resp.Header.Get("X-Amz-Bucket-Region"), failure.Region)
+	if r.method != http.MethodGet && conflicts(failure) {
 		a.refused = true
 		return a, nil
 	}
@@ -227,45 +161,43 @@ func conflicts(r *refusal) bool {
 	return r.status == http.StatusPreconditionFailed || r.status == http.StatusConflict || r.Code == "NoSuchKey"
 }
 
-// url returns the URL of a request. Amazon expects the bucket in the host name. Since its certificates do not allow that for
-// a bucket with a dot, such a bucket is in the path, as for other stores.
-func (s *session) url(bucket string, r request) string {
-	u, path := url.URL{Scheme: "https", Host: "s3." + s.region + ".amazonaws.com"}, "/"+r.key
-	if strings.HasPrefix(s.region, "cn-") {
-		u.Host += ".cn"
-	}
-	if s.endpoint != nil {
-		u = *s.endpoint
-	}
-	if s.endpoint == nil && !strings.Contains(bucket, ".") {
-		u.Host = bucket + "." + u.Host
-	} else {
-		path = "/" + bucket + path
-	}
-	u.Path = strings.TrimRight(u.Path, "/") + path
-	u.RawPath = backend.Escape(u.Path, func(_ int, c byte) bool { return isPlain(c) || c == '/' }) // as the signature needs it
-	u.RawQuery = r.query.Encode()
-	return u.String()
+// passingCodes are errors that may pass, although some stores send them with the status 400 or 403.
+var passingCodes = []string{
+	"RequestTimeout", "RequestTimeoutException", "PriorRequestNotComplete", "IncompleteBody", "BadDigest",
+	"SlowDown", "Throttling", "ThrottlingException", "KMS.ThrottlingException", "RequestThrottled", "RequestLimitExceeded",
 }
 
 // translate turns an error of a request into one of package backend.
 func (b *Backend) translate(method string, err error) error {
-	if _, translated := errors.AsType[*backend.ServiceError](err); translated || err == nil || errors.Is(err, backend.ErrInvalid) {
-		return err
+	if err == nil {
+		return nil
 	}
-	if u, ok := errors.AsType[*url.Error](err); ok {
-		err = u.Err // without the URL of the request
+	e := httpclient.NetworkError(b.opts.address(), err)
+	switch r, refused := errors.AsType[*refusal](err); {
+	case keysRefused(err):
+		e = httpclient.StatusError(b.opts.address(), http.StatusUnauthorized, r)
+	case slices.Contains(passingCodes, code(err)):
+		e = httpclient.StatusError(b.opts.address(), http.StatusServiceUnavailable, r)
+	case refused:
+		e = httpclient.StatusError(b.opts.address(), r.status, r)
 	}
-	e := backend.NetworkError(b.opts.address(), err)
-	dial, isNetwork := errors.AsType[*net.OpError](err)
-	e.Unchanged = method == http.MethodGet || isNetwork && dial.Op == "dial"
-	r, refused := errors.AsType[*refusal](err)
-	switch {
-	case !refused || r.status >= 500 || r.status == http.StatusTooManyRequests || r.status == http.StatusRequestTimeout:
-	case r.status == http.StatusForbidden || r.status == http.StatusUnauthorized || loginRefused(err):
-		e.Kind, e.Final, e.Unchanged = backend.ErrDenied, true, true
-	default:
-		e.Final, e.Unchanged = true, true
-	}
+	e.Unchanged = e.Unchanged || method == http.MethodGet
 	return e
+}
+
+// refuse returns an error that another request cannot mend.
+func (b *Backend) refuse(kind error, msg string) error {
+	return &backend.ServiceError{Msg: b.opts.address() + ": " + msg, Kind: kind, Final: true, Unchanged: true}
+}
+
+// get reads an object. The ETag is empty if it does not exist.
+func (b *Backend) get(ctx context.Context, key string) (answer, error) {
+	a, err := b.send(ctx, request{method: http.MethodGet, key: key})
+	switch {
+	case code(err) == "NoSuchKey":
+		return answer{now: a.now}, nil
+	case err == nil && a.etag == "":
+		a.etag = wrongETag // a file that was copied into the store may have none, and cannot be replaced
+	}
+	return a, err
 }

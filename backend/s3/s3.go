@@ -5,14 +5,20 @@
 package s3
 
 import (
-	"net/http"
+	"context"
 	"net/url"
+	"os"
+	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/aws/aws-sdk-go-v2/aws"
+
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/record"
+	"github.com/dlock/dlock/internal/httpclient"
 )
 
 // Options describe where the locks are.
@@ -22,6 +28,7 @@ type Options struct {
 	Prefix    string // of the keys, without the slash that follows it
 	Namespace string // of dlock, which is one more level of the keys
 	Warn      func(string)
+	Alert     func(string) // see backend.Settings; nil means Warn
 
 	// Reload reads the options again, since the login may change while a lock is held. It is nil if there is nothing to
 	// read.
@@ -30,7 +37,7 @@ type Options struct {
 
 // schemes lists the URLs of this service.
 var schemes = []backend.Scheme{{
-	Name: "s3", Form: "s3://BUCKET/PREFIX", Port: "443", MinHosts: 1, MaxHosts: 1, TLS: true, Options: []string{"region", "endpoint"},
+	Name: "s3", Form: "s3://BUCKET/PREFIX", Port: "443", MinHosts: 1, MaxHosts: 1, TLS: true, Options: []string{"region", "endpoint", "sse", "sse-kms-key-id"},
 }}
 
 // Open opens the locks that a URL names.
@@ -40,6 +47,7 @@ func Open(raw string, s backend.Settings) (backend.Backend, error) {
 		return nil, err
 	}
 	opts.Namespace, opts.Warn, opts.Reload = s.NamespaceBelow(opts.Prefix), s.Warn, backend.Reload(s, ParseURL)
+	opts.Alert = s.Alert
 	return New(opts), nil
 }
 
@@ -61,6 +69,10 @@ func ParseURL(raw string) (o Options, err error) {
 		return o, backend.InvalidURL("expected the name of a bucket: %s", schemes[0].Form)
 	case (o.User == "") != (o.Password == ""):
 		return o, backend.InvalidURL("write both keys, s3://ACCESS-KEY:SECRET-KEY@BUCKET, or none")
+	case !slices.Contains([]string{"", "AES256", "aws:kms", "aws:kms:dsse"}, o.Options["sse"]):
+		return o, backend.InvalidURL("?sse must be AES256, aws:kms or aws:kms:dsse")
+	case o.Options["sse-kms-key-id"] != "" && !strings.HasPrefix(o.Options["sse"], "aws:kms"):
+		return o, backend.InvalidURL("?sse-kms-key-id needs ?sse=aws:kms")
 	case o.Prefix != "" && (backend.CheckName(o.Prefix) != nil || strings.Contains("/"+o.Prefix+"/", "//") || strings.Contains("/"+o.Prefix+"/", "/../")):
 		return o, backend.InvalidURL("the prefix must be UTF-8 without control characters, // and .., and have at most %d bytes", backend.MaxName)
 	}
@@ -85,11 +97,15 @@ func (o Options) address() string { return o.Show("region", "endpoint") }
 // Backend has the locks below one prefix of a bucket. It connects when it is first used.
 type Backend struct {
 	*record.Engine
-	opts     Options
-	http     *http.Client
-	session  atomic.Pointer[session] // nil until the first request
+	opts       Options
+	place      func() (*place, error)
+	region     atomic.Pointer[string] // of the bucket, if the store has named it
+	conditions conditions
+
+	keys     httpclient.Credentials[aws.Credentials]
+	urlKeys  atomic.Pointer[backend.Login] // as last read
+	fetched  atomic.Bool                   // fetchKeys has used the profile of the place
 	reloader backend.Reloader[Options]
-	checked  atomic.Bool // the store respects conditions
 }
 
 // New returns a Backend for opts. It does not connect.
@@ -97,10 +113,12 @@ func New(opts Options) *Backend {
 	if opts.Warn == nil {
 		opts.Warn = func(string) {}
 	}
-	b := &Backend{opts: opts, http: &http.Client{
-		Transport:     &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: opts.TLS, DisableCompression: true, IdleConnTimeout: time.Minute},
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }, // a signature is valid for one host only
-	}}
+	if opts.Alert == nil {
+		opts.Alert = opts.Warn
+	}
+	b := &Backend{opts: opts, place: sync.OnceValues(opts.findPlace), conditions: conditions{probing: make(chan struct{}, 1)}}
+	b.keys.Fetch, b.keys.Pending = b.fetchKeys, "the source of the AWS credentials has not answered yet"
+	b.urlKeys.Store(&opts.Login)
 	b.Engine = record.NewEngine(store{b}, b.Limits)
 	b.reloader = backend.Reloader[Options]{Read: opts.Reload, Address: Options.address, Warn: opts.Warn}
 	if opts.Reload == nil { // keys in a file or from the machine may still change
@@ -109,13 +127,39 @@ func New(opts Options) *Backend {
 	return b
 }
 
+// acquiringKey marks the context of Acquire, whose writes must wait for checkConditions.
+type acquiringKey struct{}
+
+// earlyProbeLimit keeps a probe that hangs from delaying more than one try.
+const earlyProbeLimit = 3 * time.Second
+
+// Acquire takes the lock. It checks the store while it reads the lock, so that the check costs no round trip.
+func (b *Backend) Acquire(ctx context.Context, req backend.Request) (backend.Hold, error) {
+	if err := b.Limits().Check(req); err != nil {
+		return nil, err
+	}
+	if err := b.keys.Prepare(ctx, req.Failed); err != nil {
+		return nil, err
+	}
+	early, cancel := context.WithTimeout(ctx, earlyProbeLimit)
+	defer cancel()
+	go func() { _ = b.checkConditions(early, false) }() // after a failure, Swap repeats it
+	return b.Engine.Acquire(context.WithValue(ctx, acquiringKey{}, true), req)
+}
+
 // Limits returns what the service can do.
 func (b *Backend) Limits() backend.Limits {
-	return backend.Limits{Kind: "s3", Address: b.opts.address(), Modes: backend.AllModes, MinTTL: time.Second, MaxTTL: backend.MaxTTL}
+	l := backend.Limits{Kind: "s3", Address: b.opts.address(), Modes: backend.AllModes, MinTTL: time.Second, MaxTTL: backend.MaxTTL}
+	if b.opts.User == "" && os.Getenv("AWS_ACCESS_KEY_ID") == "" {
+		l.Login = backend.LoginLimit
+	}
+	return l
 }
 
 // Close closes the connections.
 func (b *Backend) Close() error {
-	b.http.CloseIdleConnections()
+	if at, err := b.place(); err == nil {
+		at.http.CloseIdleConnections()
+	}
 	return nil
 }

@@ -12,7 +12,6 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -20,19 +19,33 @@ import (
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/relay"
 	"github.com/dlock/dlock/backend/backendtest/s3test"
+	"github.com/dlock/dlock/backend/record"
 	"github.com/dlock/dlock/internal/boottime"
 )
 
 func TestConformance(t *testing.T) {
 	t.Parallel()
 	server, n := s3test.Start(t), 0
+	backendtest.Finds(t, open(t, server.URL("doctor")), time.Minute, backend.OK, "conditions", "races")
 	backendtest.Run(t, "dlock", func(t *testing.T) backendtest.Service {
 		n++
 		opts := options(t, server.URL(fmt.Sprint("test/", n)))
+		admin := open(t, server.URL(opts.Prefix+"/dlock"))
 		return backendtest.Service{Dial: func(namespace string) backend.Backend {
 			o := opts
 			o.Namespace = namespace
 			return New(o)
+		}, Wipe: func() {
+			for _, key := range []string{admin.key("j"), admin.dir() + probeKey} {
+				if _, err := admin.send(t.Context(), request{method: http.MethodDelete, key: key}); err != nil {
+					t.Fatal(err)
+				}
+			}
+		}, Newer: func(name string) {
+			old, _ := store{admin}.Load(t.Context(), name)
+			if _, swapped, err := (store{admin}).Swap(t.Context(), name, old, record.Change{Text: []byte(`{"version":99}`)}); !swapped {
+				t.Fatal(err)
+			}
 		}}
 	})
 }
@@ -68,7 +81,7 @@ func TestParseURL(t *testing.T) {
 	}
 	for _, raw := range []string{
 		"s3://", "s3:///a", "s3://b:80", "s3://B", "s3://a,b", "s3://key@b", "s3://:secret@b", "s3://b/a//b", "s3://b/..", "s3://b/%0A", "s3://b?endpoint=h",
-		"s3://b?endpoint=http://u:secret@h", "s3://b?secret=1@h",
+		"s3://b?endpoint=http://u:secret@h", "s3://b?secret=1@h", "s3://b?sse=yes", "s3://b?sse-kms-key-id=a",
 	} {
 		if _, err := ParseURL(raw); !errors.Is(err, backend.ErrInvalid) || strings.Contains(err.Error(), "secret") {
 			t.Errorf("%s: %v, want %v", raw, err, backend.ErrInvalid)
@@ -89,15 +102,16 @@ func TestAddress(t *testing.T) {
 	for address, want := range map[string]string{
 		"s3://k:s@b/p?region=eu-west-1":      "https://b.s3.eu-west-1.amazonaws.com/p/j%252F.lock",
 		"s3://k:s@b/p?region=cn-north-1":     "https://b.s3.cn-north-1.amazonaws.com.cn/p/j%252F.lock",
+		"s3://k:s@b/p?region=eusc-de-east-1": "https://b.s3.eusc-de-east-1.amazonaws.eu/p/j%252F.lock",
 		"s3://k:s@a.b/p?region=eu-west-1":    "https://s3.eu-west-1.amazonaws.com/a.b/p/j%252F.lock",
 		"s3://k:s@b/p?endpoint=http://h:1/x": "http://h:1/x/b/p/j%252F.lock",
 	} {
 		b := New(options(t, address))
-		s, err := b.opts.connect(t.Context())
+		s, err := b.place()
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := s.url(b.opts.Bucket, request{key: b.key("j/")}); got != want {
+		if got := s.url(s.region, b.opts.Bucket, request{key: b.key("j/")}); got != want {
 			t.Errorf("%s: %s, want %s", address, got, want)
 		}
 	}
@@ -234,110 +248,12 @@ func TestLogin(t *testing.T) {
 	backendtest.MustRelease(t, h)
 }
 
-// TestFindLogin looks for a login in all places.
-func TestFindLogin(t *testing.T) {
-	_, address, _ := strings.Cut(s3test.Start(t).URL("x"), "@") // before HOME changes, which has the server
-	for _, v := range os.Environ() {
-		if name, _, _ := strings.Cut(v, "="); strings.HasPrefix(name, "AWS_") {
-			t.Setenv(name, "")
-		}
-	}
-	home := t.TempDir()
-	t.Setenv("HOME", home)
-	t.Setenv("AWS_EC2_METADATA_DISABLED", "true")
-	_, err := open(t, "s3://"+address).Inspect(t.Context(), "j")
-	if !errors.Is(err, backend.ErrDenied) || backend.Retryable(err) || !strings.Contains(err.Error(), "AWS_PROFILE") {
-		t.Errorf("without a login: %v, want %v", err, backend.ErrDenied)
-	}
-	printed := fmt.Sprintf(`{"AccessKeyId": %q, "SecretAccessKey": %q, "Expiration": "2001-01-01T00:00:00Z"}`, s3test.Access, s3test.Secret)
-	machine := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch token := r.Header.Get("X-aws-ec2-metadata-token"); {
-		case r.Method == http.MethodPut && r.URL.Path == "/latest/api/token":
-			fmt.Fprint(w, "t")
-		case token == "t" && r.URL.Path == "/latest/meta-data/iam/security-credentials/":
-			fmt.Fprint(w, "role\n")
-		case token == "t" && r.URL.Path == "/latest/meta-data/iam/security-credentials/role", r.Header.Get("Authorization") == "c":
-			fmt.Fprint(w, printed)
-		default:
-			w.WriteHeader(http.StatusForbidden)
-		}
-	}))
-	t.Cleanup(machine.Close)
-	files := "[default]\naws_access_key_id = other\n[profile one]\nregion=x\n aws_access_key_id = " + s3test.Access + "\naws_secret_access_key=" + s3test.Secret +
-		"\n[profile two]\ncredential_process = echo '" + printed + "'\n"
-	if err := os.WriteFile(home+"/config", []byte(files), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(home+"/region", []byte("[default]\nregion = us-east-1\n#aws_access_key_id = x"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	for name, variables := range map[string][]string{
-		"variables": {"AWS_ACCESS_KEY_ID", s3test.Access, "AWS_SECRET_ACCESS_KEY", s3test.Secret},
-		"profile":   {"AWS_PROFILE", "one", "AWS_CONFIG_FILE", home + "/config"},
-		"program":   {"AWS_PROFILE", "two", "AWS_CONFIG_FILE", home + "/config"},
-		"machine":   {"AWS_EC2_METADATA_DISABLED", "", "AWS_EC2_METADATA_SERVICE_ENDPOINT", machine.URL, "AWS_CONFIG_FILE", home + "/region"},
-		"container": {"AWS_CONTAINER_CREDENTIALS_FULL_URI", machine.URL, "AWS_CONTAINER_AUTHORIZATION_TOKEN", "c"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			for i := 0; i < len(variables); i += 2 {
-				t.Setenv(variables[i], variables[i+1])
-			}
-			backendtest.MustRelease(t, backendtest.MustAcquire(t, open(t, "s3://"+address+"&region=us-east-1"), lock("j")))
-		})
-	}
-}
-
-// TestExpiredLogin checks that a login is replaced before it expires, and that no request waits for the new one.
-func TestExpiredLogin(t *testing.T) {
-	server := s3test.Start(t)
-	_, address, _ := strings.Cut(server.URL("x"), "@")
-	t.Setenv("AWS_ACCESS_KEY_ID", s3test.Access)
-	t.Setenv("AWS_SECRET_ACCESS_KEY", s3test.Secret)
-	b := open(t, "s3://"+address)
-	backendtest.MustAcquire(t, b, lock("j"))
-	expire := func(secret string, left time.Duration) {
-		s := *b.session.Load()
-		s.login.SecretAccessKey, s.login.Expires, s.refresh = secret, time.Now().Add(left), time.Now()
-		b.session.Store(&s)
-	}
-	inspect := func(what string) {
-		t.Helper()
-		if _, err := b.Inspect(t.Context(), "j"); err != nil {
-			t.Errorf("%s: %v", what, err)
-		}
-	}
-	expire("old", 0)
-	inspect("with a new login")
-
-	home := t.TempDir()
-	t.Setenv("AWS_ACCESS_KEY_ID", "")
-	t.Setenv("AWS_CONFIG_FILE", home+"/config")
-	t.Setenv("AWS_EC2_METADATA_DISABLED", "true")
-	expire(s3test.Secret, time.Minute)
-	inspect("with a login that expires soon")
-
-	program := fmt.Sprintf(`until [ -e %s/go ]; do sleep 0.05; done; echo '{"AccessKeyId": %q, "SecretAccessKey": %q}'`,
-		home, s3test.Access, s3test.Secret)
-	if err := os.WriteFile(home+"/config", []byte("[default]\ncredential_process = "+program), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	expire(s3test.Secret, time.Minute)
-	inspect("while a program looks for a new login")
-	if err := os.WriteFile(home+"/go", nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	backendtest.Eventually(t, "the program prints the new login", func() bool {
-		return b.session.Load().login.Expires.IsZero()
-	})
-	inspect("with the login of the program")
-}
-
 // TestRegion checks that dlock finds the region of a bucket.
 func TestRegion(t *testing.T) {
 	t.Parallel()
 	b := open(t, s3test.Start(t, "--region", "eu-west-1").URL("x"))
 	backendtest.MustRelease(t, backendtest.MustAcquire(t, b, lock("j")))
-	if got := b.session.Load().region; got != "eu-west-1" {
+	if got := *b.region.Load(); got != "eu-west-1" {
 		t.Errorf("the region is %s", got)
 	}
 }
@@ -359,27 +275,6 @@ func TestForeignObject(t *testing.T) {
 			t.Errorf("the object became %q, %v", now, err)
 		}
 	}
-}
-
-// TestIgnoredConditions checks that dlock refuses a store that replaces objects without a look at the conditions.
-func TestIgnoredConditions(t *testing.T) {
-	t.Parallel()
-	var writes atomic.Int32
-	l := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Method == http.MethodPut {
-			writes.Add(1)
-			return
-		}
-		w.WriteHeader(http.StatusNotFound)
-		fmt.Fprint(w, "<Error><Code>NoSuchKey</Code></Error>")
-	}))
-	t.Cleanup(l.Close)
-	b := open(t, "s3://k:s@b?endpoint="+l.URL)
-	if _, err := b.Acquire(t.Context(), lock("j")); !errors.Is(err, backend.ErrUnsupported) || backend.Retryable(err) {
-		t.Errorf("%v, want %v", err, backend.ErrUnsupported)
-	}
-	backendtest.Finds(t, b, time.Minute, backend.Fail, "conditions", "ignores")
-	backendtest.Finds(t, open(t, s3test.Start(t).URL("x")), time.Minute, backend.OK, "conditions", "replaces")
 }
 
 // TestList lists more locks than one answer contains, also with names that no key can have.

@@ -6,10 +6,9 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net/http"
-	"net/url"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/google/uuid"
@@ -17,6 +16,8 @@ import (
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/backend/record"
+	"github.com/dlock/dlock/internal/limited"
+	"github.com/dlock/dlock/internal/stored"
 )
 
 // store keeps each lock in one object.
@@ -33,18 +34,23 @@ const (
 
 	suffix     = ".lock" // of the keys, so that no lock has the name of a directory. Some stores keep objects as files
 	longestKey = 200     // longer names are replaced by a hash, since file names are limited too
-	listers    = 16      // requests at the same time while all locks are listed
+
+	periodSuffix = ".period"
+
+	objectFormat = 1
 )
 
-// object is the content of an object.
+// object is the content of an object. It has a record or a period, or neither after Forget.
 type object struct {
 	Name    string          `json:"name"`
 	Version string          `json:"version"` // is new in each write, since objects with the same content have the same ETag
+	Format  int             `json:"format"`
 	Record  json.RawMessage `json:"record,omitempty"`
+	Period  string          `json:"period,omitempty"`
 }
 
-// foreign stands for an object that dlock did not write. The engine refuses to replace it.
-var foreign = []byte("foreign")
+// errForeign means that another program wrote an object.
+var errForeign = errors.New("is not from dlock, and dlock does not overwrite it")
 
 // dir returns the common beginning of all keys.
 func (b *Backend) dir() string {
@@ -58,8 +64,13 @@ func (b *Backend) dir() string {
 	return dir
 }
 
-// key returns the key of a lock.
-func (b *Backend) key(name string) string { return b.dir() + escape(name) + suffix }
+// key returns the key of a lock, or of its period.
+func (b *Backend) key(name string) string {
+	if lock, isPeriod := record.LockName(name); isPeriod {
+		return b.dir() + escape(lock) + periodSuffix
+	}
+	return b.dir() + escape(name) + suffix
+}
 
 // escape returns a part of a key that is different for each name, and no special name in a file system.
 func escape(name string) string {
@@ -84,98 +95,73 @@ func (st store) Load(ctx context.Context, name string) (record.Document, error) 
 	return d, err
 }
 
-// read returns an object, also as a document.
-func (st store) read(ctx context.Context, key string) (o object, d record.Document, err error) {
-	a, err := st.b.send(ctx, request{method: http.MethodGet, key: key})
-	d = record.Document{Version: a.etag, Now: a.now, Margin: clockMargin}
-	if code(err) == "NoSuchKey" {
-		return o, record.Document{Now: a.now, Margin: clockMargin}, nil
+// read returns an object as a document, and the name in it.
+func (st store) read(ctx context.Context, key string) (name string, d record.Document, err error) {
+	a, err := st.b.get(ctx, key)
+	switch {
+	case errors.Is(err, limited.ErrTooLarge):
+		d.Err = st.b.refuse(backend.ErrUnavailable, fmt.Sprintf("the object %s is %v", key, limited.TooLarge(limited.Record)))
+	case err != nil:
+		return "", d, err
+	default:
+		name, d = st.document(key, a)
 	}
-	if err != nil {
-		return o, d, err
-	}
-	if json.Unmarshal(a.body, &o) != nil || st.b.key(o.Name) != key {
-		d.Text = foreign
-		return object{}, d, nil
-	}
-	d.Text = o.Record
-	return o, d, nil
+	return name, d, nil
 }
 
-// Swap writes the object of a lock if it still has the ETag of old. It never deletes an object, since not all stores can
-// do that under a condition.
-func (st store) Swap(ctx context.Context, name string, old record.Document, c record.Change) (record.Document, bool, error) {
-	if old.Version == "" && !st.b.checked.Load() {
-		if err := st.b.checkConditions(ctx); err != nil {
-			return record.Document{}, false, err
+// document decodes an object. The version of the document is the ETag, and in a second line the unknown fields, which
+// Swap writes again.
+func (st store) document(key string, a answer) (name string, d record.Document) {
+	d = record.Document{Now: a.now, Margin: clockMargin}
+	if a.etag == "" {
+		return "", d
+	}
+	var o object
+	unknown, err := stored.Unmarshal(a.body, &o)
+	name, d.Text, d.Version = o.Name, o.Record, a.etag+"\n"+string(unknown)
+	if strings.HasSuffix(key, periodSuffix) {
+		name, d.Text = record.PeriodName(o.Name), append([]byte(nil), o.Period...)
+	}
+	if st.b.key(name) != key {
+		name = ""
+	}
+	switch {
+	case o.Format > objectFormat:
+		d.Err = backend.NewerFormat("the object "+key, o.Format, objectFormat)
+	case err != nil || name == "":
+		d.Err = &backend.ServiceError{
+			Msg:  fmt.Sprintf("%s: the object %s %v", st.b.opts.address(), key, errForeign),
+			Kind: backend.ErrUnavailable, Err: errForeign, Final: true, Unchanged: true,
 		}
-		st.b.checked.Store(true)
 	}
-	o := object{name, uuid.NewString(), c.Text}
-	body, err := json.Marshal(o)
-	if err != nil {
-		return record.Document{}, false, err
-	}
-	a, err := st.b.send(ctx, request{method: http.MethodPut, key: st.b.key(name), body: body, replaces: old.Version})
-	if err != nil {
-		return record.Document{}, false, err
-	}
-	if a.refused { // perhaps because a proxy has sent the request twice
-		stored, d, err := st.read(ctx, st.b.key(name))
-		return d, err == nil && stored.Version == o.Version, err
-	}
-	return record.Document{Text: c.Text, Version: a.etag, Now: a.now, Margin: clockMargin}, true, nil
+	return name, d
 }
 
-// List reads all objects.
-func (st store) List(ctx context.Context) (map[string]record.Document, error) {
-	keys, err := st.b.keys(ctx)
-	if err != nil {
-		return nil, err
-	}
-	var (
-		all   sync.WaitGroup
-		mu    sync.Mutex
-		locks = map[string]record.Document{}
-		errs  []error
-		slots = make(chan struct{}, listers)
-	)
-	for _, key := range keys {
-		slots <- struct{}{}
-		all.Go(func() {
-			o, d, err := st.read(ctx, key)
-			mu.Lock()
-			defer mu.Unlock()
-			errs = append(errs, err)
-			if o.Name != "" {
-				locks[o.Name] = d
-			}
-			<-slots
-		})
-	}
-	all.Wait()
-	return locks, errors.Join(errs...)
-}
-
-// keys returns the keys of all locks.
-func (b *Backend) keys(ctx context.Context) (keys []string, err error) {
-	query := url.Values{"list-type": {"2"}, "prefix": {b.dir()}, "delimiter": {"/"}}
-	for {
-		a, err := b.send(ctx, request{method: http.MethodGet, query: query})
-		if err != nil {
-			return nil, err
+// Swap writes the object of a lock if it still has the ETag of old. If the store cannot delete an object under this
+// condition, an object with only the name stays.
+func (st store) Swap(ctx context.Context, name string, old record.Document, c record.Change) (d record.Document, swapped bool, err error) {
+	etag, unknown, _ := strings.Cut(old.Version, "\n")
+	if etag == "" || ctx.Value(acquiringKey{}) != nil {
+		if err := st.b.checkConditions(ctx, etag == ""); err != nil {
+			return d, false, err
 		}
-		for _, key := range a.all("Key") {
-			if strings.HasSuffix(key, suffix) {
-				keys = append(keys, key)
-			}
-		}
-		next := a.first("NextContinuationToken")
-		if next == "" {
-			return keys, nil
-		}
-		query.Set("continuation-token", next)
 	}
+	lock, isPeriod := record.LockName(name)
+	o := object{Name: lock, Version: uuid.NewString(), Format: objectFormat, Record: c.Text}
+	if isPeriod {
+		o.Record, o.Period = nil, string(c.Text)
+	}
+	r := request{method: http.MethodPut, key: st.b.key(name), replaces: etag}
+	if c.Text == nil && etag != "" && st.b.canDelete(ctx) {
+		r.method = http.MethodDelete
+	} else if r.body, err = stored.Marshal(o, stored.Unknown(unknown)); err != nil {
+		return d, false, err
+	}
+	a, swapped, err := st.b.write(ctx, r)
+	if err == nil {
+		_, d = st.document(r.key, a)
+	}
+	return d, swapped, err
 }
 
 // Wait waits for d.
@@ -186,37 +172,3 @@ func (st store) Wait(ctx context.Context, _ string, d time.Duration) (record.Doc
 
 // Pause returns how often the first waiter looks at the lock.
 func (st store) Pause() time.Duration { return pause }
-
-var _ backend.Checker = (*Backend)(nil)
-
-// checkConditions checks that the store respects conditions. Some stores ignore them, and would let two holders in.
-// It needs an object that exists, so it writes one of its own.
-func (b *Backend) checkConditions(ctx context.Context) error {
-	probe := request{method: http.MethodPut, key: b.dir() + "dlock-check"}
-	if _, err := b.send(ctx, probe); err != nil {
-		return err
-	}
-	for _, etag := range []string{"", `"0"`} { // it exists now, and has another ETag
-		probe.replaces = etag
-		a, err := b.send(ctx, probe)
-		if err != nil {
-			return err
-		}
-		if !a.refused {
-			return &backend.ServiceError{
-				Msg:  b.opts.address() + ": this store ignores the conditions If-Match and If-None-Match, so it cannot keep locks",
-				Kind: backend.ErrUnsupported, Final: true, Unchanged: true,
-			}
-		}
-	}
-	return nil
-}
-
-// Check checks that the store respects conditions.
-func (b *Backend) Check(ctx context.Context, _ time.Duration) []backend.Check {
-	const check = "conditions"
-	if err := b.checkConditions(ctx); err != nil {
-		return []backend.Check{backend.Problem(check, backend.Fail, "use Amazon S3, or a store that supports conditional writes", "%v", err)}
-	}
-	return []backend.Check{backend.Good(check, "the store replaces an object only if nobody has changed it")}
-}

@@ -1,9 +1,10 @@
 // Package s3test starts real S3 servers for tests. Each keeps its objects in a directory, and ends with the test.
+//
+// The server is versitygw. With DLOCK_TEST_S3=minio or seaweedfs, it is the program minio or weed from PATH.
 package s3test
 
 import (
 	"fmt"
-	"net/http"
 	"os"
 	"path/filepath"
 	"testing"
@@ -28,6 +29,7 @@ type Server struct {
 	*daemon.Daemon // the one that was started last
 
 	t      testing.TB
+	kind   string // DLOCK_TEST_S3
 	port   int
 	dir    string
 	secret string
@@ -37,8 +39,10 @@ type Server struct {
 // Start starts a server, and returns when it answers.
 func Start(t testing.TB, args ...string) *Server {
 	t.Helper()
-	s := &Server{t: t, port: daemon.FreePort(t), dir: daemon.Dir(t), secret: Secret, args: args}
-	if err := os.MkdirAll(s.File(""), 0o755); err != nil {
+	s := &Server{t: t, kind: os.Getenv("DLOCK_TEST_S3"), port: daemon.FreePort(t, 1, 2, 3, 4, 5, 6, 7), dir: daemon.Dir(t), secret: Secret, args: args}
+	if s.kind != "" {
+		s.secret += "-key" // MinIO demands eight characters
+	} else if err := os.MkdirAll(s.File(""), 0o755); err != nil {
 		t.Fatal(err)
 	}
 	s.launch()
@@ -47,19 +51,15 @@ func Start(t testing.TB, args ...string) *Server {
 
 func (s *Server) launch() {
 	s.t.Helper()
-	args := append([]string{"--port", s.Addr(), "--access", Access, "--secret", s.secret, "--keep-alive", "--quiet"}, s.args...)
-	s.Daemon = daemon.Start(s.t, filepath.Join(s.dir, "log"), Program(s.t), append(args, "posix", filepath.Join(s.dir, "data"))...)
+	args := s.command()
+	s.Daemon = daemon.Start(s.t, filepath.Join(s.dir, "log"), args[0], args[1:]...)
 	backendtest.Eventually(s.t, "the S3 server answers", func() bool {
 		select {
 		case <-s.Exited():
-			s.t.Fatalf("versitygw has ended: %s", s.Log())
+			s.t.Fatalf("the S3 server has ended: %s", s.Log())
 		default:
 		}
-		resp, err := http.Get("http://" + s.Addr())
-		if err == nil {
-			resp.Body.Close()
-		}
-		return err == nil
+		return s.ready()
 	})
 }
 
@@ -77,7 +77,7 @@ func (s *Server) ChangeSecret(secret string) {
 	s.Restart()
 }
 
-// File returns the path of the file that contains an object.
+// File returns the path of the file in which versitygw keeps an object.
 func (s *Server) File(key string) string { return filepath.Join(s.dir, "data", bucket, key) }
 
 // Addr returns host:port.

@@ -1,0 +1,164 @@
+package s3
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"net/http"
+	"strings"
+	"sync/atomic"
+
+	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/httpclient"
+)
+
+// conditions is what this process has found out about the conditional writes of the store. Some stores ignore the
+// conditions, and would let two holders in. Objects prove nothing, since they may be copies from another store.
+type conditions struct {
+	probing  chan struct{}        // has an element while a probe runs
+	replaces atomic.Bool          // If-Match works
+	creates  atomic.Bool          // If-None-Match works too
+	bare     atomic.Bool          // If-Match works only without quotes
+	deletes  atomic.Pointer[bool] // whether this user can delete with If-Match, or nil if unknown
+}
+
+const (
+	probeKey  = "dlock-check"
+	wrongETag = `"0"`
+	replaced  = "replaced" // the content of the probe after a write with the right ETag has succeeded
+)
+
+// errRightETag means that the store has refused a write although its condition was met.
+var errRightETag = errors.New("this store refuses If-Match with the right ETag, so it cannot keep locks")
+
+// checkConditions checks If-Match, usually with one request. If create is set, it checks If-None-Match too.
+func (b *Backend) checkConditions(ctx context.Context, create bool) error {
+	c := &b.conditions
+	select {
+	case c.probing <- struct{}{}:
+		defer func() { <-c.probing }()
+	case <-ctx.Done():
+		return b.translate(http.MethodGet, ctx.Err())
+	}
+	if !c.replaces.Load() {
+		a, err := b.send(ctx, request{method: http.MethodPut, key: b.dir() + probeKey, replaces: wrongETag})
+		if err != nil {
+			return err
+		}
+		c.replaces.Store(a.status == http.StatusPreconditionFailed) // otherwise the probe may just not exist
+	}
+	if c.creates.Load() || c.replaces.Load() && !create {
+		return nil
+	}
+	if err := b.probe(ctx); err != nil {
+		return err
+	}
+	c.replaces.Store(true)
+	c.creates.Store(true)
+	return nil
+}
+
+// probe tries writes that must fail, and once for each prefix a write that must succeed.
+func (b *Backend) probe(ctx context.Context) error {
+	key := b.dir() + probeKey
+	stored, err := b.get(ctx, key)
+	if err == nil && stored.etag == "" {
+		stored, _, err = b.write(ctx, request{method: http.MethodPut, key: key})
+	}
+	if err == nil {
+		err = b.mustRefuse(ctx, "")
+	}
+	if err != nil {
+		return err
+	}
+	known := string(stored.body) == replaced
+	if !known || !b.conditions.replaces.Load() {
+		err = b.mustRefuse(ctx, wrongETag)
+	}
+	if err == nil && !known {
+		_, _, err = b.write(ctx, request{method: http.MethodPut, key: key, body: []byte(replaced), replaces: stored.etag})
+	}
+	if errors.Is(err, errRightETag) {
+		return b.refuse(backend.ErrUnsupported, errRightETag.Error())
+	}
+	return err
+}
+
+// mustRefuse writes the probe with a condition that is not met.
+func (b *Backend) mustRefuse(ctx context.Context, etag string) error {
+	a, err := b.send(ctx, request{method: http.MethodPut, key: b.dir() + probeKey, replaces: etag})
+	if err == nil && !a.refused {
+		return b.refuse(backend.ErrUnsupported, "this store ignores the conditions If-Match and If-None-Match, so it cannot keep locks")
+	}
+	return err
+}
+
+// write sends a conditional PUT or DELETE, and reports whether it succeeded. It returns the object as it is then.
+func (b *Backend) write(ctx context.Context, r request) (stored answer, done bool, err error) {
+	bare := b.conditions.bare.Load()
+	stored, done, err = b.writeOnce(ctx, r, bare)
+	if bare || !errors.Is(err, errRightETag) {
+		return stored, done, err
+	}
+	if err := b.mustRefuse(ctx, spell(wrongETag, true)); err != nil { // some Ceph stores compare the quotes too
+		return stored, false, err
+	}
+	if stored, done, err = b.writeOnce(ctx, r, true); done {
+		b.conditions.bare.Store(true)
+	}
+	return stored, done, err
+}
+
+func (b *Backend) writeOnce(ctx context.Context, r request, bare bool) (answer, bool, error) {
+	old := r.replaces
+	r.replaces = spell(old, bare)
+	a, err := b.send(ctx, r)
+	if err != nil {
+		return a, false, err
+	}
+	if !a.refused && r.method == http.MethodPut && a.etag != "" && a.etag != old && len(a.body) == 0 {
+		a.body = r.body
+		return a, true, nil
+	}
+	// The answer proves nothing. Even a refusal may be the answer to a second copy of the request.
+	stored, err := b.get(ctx, r.key)
+	switch {
+	case err != nil:
+		unknown := httpclient.NetworkError(b.opts.address(), err)
+		unknown.Unchanged = false
+		return stored, false, unknown
+	case stored.etag != old:
+		return stored, bytes.Equal(stored.body, r.body), nil
+	case !a.refused:
+		return stored, false, b.translate(r.method, errors.New("the store has accepted a write, but has not stored it"))
+	case a.status == http.StatusPreconditionFailed && old != "":
+		return stored, false, b.translate(r.method, errRightETag)
+	}
+	return stored, false, nil
+}
+
+// spell returns an ETag for If-Match.
+func spell(etag string, bare bool) string {
+	if bare {
+		return strings.Trim(etag, `"`)
+	}
+	return etag
+}
+
+// canDelete reports whether this user may delete objects, and the store respects If-Match then. MinIO, for one, does not.
+func (b *Backend) canDelete(ctx context.Context) bool {
+	if known := b.conditions.deletes.Load(); known != nil {
+		return *known
+	}
+	key := b.dir() + probeKey + "-delete"
+	_, err := b.send(ctx, request{method: http.MethodPut, key: key})
+	var a answer
+	if err == nil {
+		a, err = b.send(ctx, request{method: http.MethodDelete, key: key, replaces: wrongETag})
+	}
+	can := a.status == http.StatusPreconditionFailed
+	if !backend.Retryable(err) {
+		b.conditions.deletes.Store(&can)
+	}
+	return can
+}

@@ -1,0 +1,129 @@
+package s3
+
+import (
+	"context"
+	"encoding/xml"
+	"errors"
+	"maps"
+	"net/http"
+	"net/url"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/backend/contend"
+	"github.com/dlock/dlock/backend/record"
+)
+
+// listers is the number of requests at the same time. S3 cannot read several objects with one request.
+const listers = 32
+
+// List reads all objects of dlock.
+func (st store) List(ctx context.Context) (map[string]record.Document, error) {
+	names, err := st.b.listKeys(ctx)
+	if err != nil {
+		return nil, err
+	}
+	docs, err := st.readAll(ctx, names)
+	maps.DeleteFunc(docs, func(_ string, d record.Document) bool { return errors.Is(d.Err, errForeign) })
+	return docs, err
+}
+
+// LoadMany reads the objects with these names.
+func (st store) LoadMany(ctx context.Context, names []string) (map[string]record.Document, error) {
+	byKey := map[string]string{}
+	for _, name := range names {
+		byKey[st.b.key(name)] = name
+	}
+	return st.readAll(ctx, byKey)
+}
+
+// readAll reads objects, given as a map from keys to names. It fails if the store does not work, or refuses all of them.
+func (st store) readAll(ctx context.Context, names map[string]string) (map[string]record.Document, error) {
+	var (
+		all      sync.WaitGroup
+		mu       sync.Mutex
+		docs     = map[string]record.Document{}
+		refusals []error
+		outage   atomic.Pointer[error]
+		slots    = make(chan struct{}, listers)
+	)
+	for key, name := range names {
+		if slots <- struct{}{}; outage.Load() != nil {
+			break
+		}
+		all.Go(func() {
+			defer func() { <-slots }()
+			var storedName string
+			var d record.Document
+			err := retry(ctx, func() (err error) {
+				storedName, d, err = st.read(ctx, key)
+				return err
+			})
+			mu.Lock()
+			defer mu.Unlock()
+			switch {
+			case backend.Retryable(err):
+				outage.CompareAndSwap(nil, &err)
+			case err != nil:
+				d.Err, refusals = err, append(refusals, err)
+			case storedName != "":
+				name = storedName
+			}
+			docs[name] = d
+		})
+	}
+	all.Wait()
+	if err := outage.Load(); err != nil {
+		return nil, *err
+	}
+	if len(refusals) > 0 && len(refusals) == len(names) {
+		return nil, refusals[0]
+	}
+	return docs, nil
+}
+
+// retry repeats a request a few times. Among thousands, S3 usually fails some.
+func retry(ctx context.Context, send func() error) error {
+	for pause := 50 * time.Millisecond; ; pause *= 2 {
+		if err := send(); !backend.Retryable(err) || pause > 200*time.Millisecond || contend.Sleep(ctx, pause) != nil {
+			return err
+		}
+	}
+}
+
+// listKeys returns the keys of all documents, with their names as far as the keys tell them.
+func (b *Backend) listKeys(ctx context.Context) (map[string]string, error) {
+	names := map[string]string{}
+	query := url.Values{"list-type": {"2"}, "prefix": {b.dir()}, "delimiter": {"/"}}
+	for {
+		var page struct {
+			Keys []string `xml:"Contents>Key"`
+			Next string   `xml:"NextContinuationToken"`
+		}
+		err := retry(ctx, func() error {
+			a, err := b.send(ctx, request{method: http.MethodGet, query: query})
+			if err != nil {
+				return err
+			}
+			return b.translate(http.MethodGet, xml.Unmarshal(a.body, &page))
+		})
+		if err != nil {
+			return nil, err
+		}
+		for _, key := range page.Keys {
+			file, _ := backend.Unescape(strings.TrimPrefix(key, b.dir()))
+			if lock, ok := strings.CutSuffix(file, suffix); ok {
+				names[key] = lock
+			} else if lock, ok := strings.CutSuffix(file, periodSuffix); ok {
+				names[key] = record.PeriodName(lock)
+			}
+		}
+		if page.Next == "" {
+			return names, nil
+		}
+		query.Set("continuation-token", page.Next)
+	}
+}

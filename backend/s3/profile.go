@@ -1,0 +1,169 @@
+package s3
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/aws/aws-sdk-go-v2/config"
+
+	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/limited"
+)
+
+// readProfile reads the profile that AWS_PROFILE names from the files of "aws configure". Only the default profile may
+// be absent. Errors are ErrInvalid.
+func readProfile() (p config.SharedConfig, err error) {
+	name := cmp.Or(os.Getenv("AWS_PROFILE"), os.Getenv("AWS_DEFAULT_PROFILE"), "default")
+	settings, errSettings := readAWSFile("AWS_CONFIG_FILE", "config", "profile ")
+	keys, errKeys := readAWSFile("AWS_SHARED_CREDENTIALS_FILE", "credentials", "")
+	if err = cmp.Or(errSettings, errKeys); err == nil {
+		p, err = loadProfile(name, settings, keys)
+	}
+	if missing, ok := errors.AsType[config.SharedConfigProfileNotExistError](err); ok && missing.Profile == name {
+		if name == "default" {
+			return p, nil
+		}
+		err = fmt.Errorf("it is neither in %s nor in %s; correct AWS_PROFILE", settings.path, keys.path)
+	}
+	if err != nil {
+		cause, _, _ := strings.Cut(err.Error(), "\n") // a value may continue in a line with a secret
+		return p, fmt.Errorf("%w AWS profile %q: %s", backend.ErrInvalid, name, cause)
+	}
+	// If both files have a profile, the SDK mixes their keys and session tokens, and drops the second endpoint.
+	for link := &p; link != nil; link = link.Source {
+		alone, _ := loadProfile(link.Profile, awsFile{}, keys) // this file may lack the profile
+		link.BaseEndpoint = cmp.Or(alone.BaseEndpoint, link.BaseEndpoint)
+		if alone.Credentials.HasKeys() {
+			link.Credentials = alone.Credentials
+		}
+	}
+	return p, nil
+}
+
+func loadProfile(name string, settings, keys awsFile) (config.SharedConfig, error) {
+	settingsPath, closeSettings, errSettings := settings.forSDK()
+	defer closeSettings()
+	keysPath, closeKeys, errKeys := keys.forSDK()
+	defer closeKeys()
+	if err := cmp.Or(errSettings, errKeys); err != nil {
+		return config.SharedConfig{}, err
+	}
+	return config.LoadSharedConfigProfile(context.Background(), name, func(o *config.LoadSharedConfigOptions) {
+		o.ConfigFiles, o.CredentialsFiles = []string{settingsPath}, []string{keysPath}
+	})
+}
+
+// awsFile is a file of "aws configure".
+type awsFile struct {
+	path      string
+	text      []byte // after respell
+	unchanged bool   // the file has exactly this text
+}
+
+// readAWSFile reads a file in ~/.aws, or the one that a variable names instead. One that cannot be opened is empty.
+func readAWSFile(variable, name, profilePrefix string) (awsFile, error) {
+	f := awsFile{path: cmp.Or(os.Getenv(variable), "~/.aws/"+name)}
+	if rest, ok := strings.CutPrefix(f.path, "~/"); ok {
+		home, _ := os.UserHomeDir()
+		f.path = filepath.Join(home, rest)
+	}
+	text, err := limited.ReadText(f.path, limited.ConfigFile)
+	if errors.Is(err, limited.ErrTooLarge) {
+		return f, err
+	}
+	f.text = respell(string(text), profilePrefix)
+	info, err := os.Stat(f.path)
+	f.unchanged = err == nil && info.Size() == int64(len(text)) && bytes.Equal(f.text, text)
+	return f, nil
+}
+
+// forSDK returns a path with the text, since the SDK accepts only paths. A pipe keeps the secrets off the disk.
+func (f awsFile) forSDK() (path string, done func(), err error) {
+	switch {
+	case len(f.text) == 0:
+		return os.DevNull, func() {}, nil
+	case f.unchanged:
+		return f.path, func() {}, nil
+	}
+	r, w, err := os.Pipe()
+	if err != nil {
+		return "", func() {}, err
+	}
+	go func() {
+		defer w.Close()
+		_, _ = w.Write(f.text) // fails only if the SDK has stopped reading
+	}()
+	path = fmt.Sprint("/dev/fd/", r.Fd())
+	if _, err := os.Stat(path); err == nil {
+		return path, func() { r.Close() }, nil
+	}
+	r.Close()
+	return f.temporary()
+}
+
+// temporary is forSDK for systems without /dev/fd.
+func (f awsFile) temporary() (path string, done func(), err error) {
+	file, err := os.CreateTemp("", "dlock-")
+	if err != nil {
+		return "", func() {}, err
+	}
+	_, err = file.Write(f.text)
+	return file.Name(), func() { os.Remove(file.Name()) }, cmp.Or(err, file.Close())
+}
+
+// respell rewrites the lines that the SDK would read differently than the aws program or an earlier dlock.
+func respell(text, profilePrefix string) (plain []byte) {
+	inProfile, block := false, ""
+	for line := range strings.Lines(text) {
+		trimmed := strings.TrimSpace(line)
+		key, value := "", ""
+		if i := strings.IndexAny(trimmed, "=:"); i > 0 && trimmed[0] != '#' && trimmed[0] != ';' {
+			key, value = strings.ToLower(strings.TrimSpace(trimmed[:i])), strings.TrimSpace(trimmed[i+1:])
+		}
+		if key != "" && strings.HasPrefix(line, trimmed) {
+			block = key
+		}
+		switch {
+		case strings.HasPrefix(trimmed, "["):
+			line, inProfile = respellSection(trimmed, profilePrefix)
+			block = ""
+		case key == "retry_mode", key == "defaults_mode": // the SDK refuses values that are valid for the aws program
+			line = ""
+		case key == "endpoint_url" && inProfile && (block == "s3" || block == "s3api"): // for awscli-plugin-endpoint
+			line = trimmed + "\n"
+		case key == "credential_process" && strings.ContainsAny(value, `"';#%`): // the SDK would remove quotes and comments
+			line = key + " = " + url.PathEscape(value) + "\n"
+		}
+		plain = append(plain, line...)
+	}
+	return plain
+}
+
+// respellSection removes the quotes from the name of a section. A profile may lack its prefix, or have a needless one.
+func respellSection(line, profilePrefix string) (plain string, isProfile bool) {
+	name, _, _ := strings.Cut(line[1:], "]")
+	prefix, isProfile := profilePrefix, true
+	switch kind, rest, found := strings.Cut(strings.TrimSpace(strings.ReplaceAll(name, "\t", " ")), " "); {
+	case found && kind == "profile":
+		name = rest
+	case found && (kind == "services" || kind == "sso-session"):
+		prefix, name, isProfile = kind+" ", rest, false
+	}
+	if name = strings.Trim(name, ` "'`); isProfile && name == "default" {
+		prefix = ""
+	}
+	return "[" + prefix + name + "]\n", isProfile
+}
+
+// credentialProcess returns the command line in a profile, as it was before respell.
+func credentialProcess(p *config.SharedConfig) string {
+	command, _ := url.PathUnescape(p.CredentialProcess)
+	return cmp.Or(command, p.CredentialProcess)
+}
