@@ -27,7 +27,7 @@ func (b *Backend) Acquire(ctx context.Context, req backend.Request) (backend.Hol
 	if err := b.Limits().Check(req); err != nil {
 		return nil, err
 	}
-	if err := b.login(ctx, req.Failed); err != nil {
+	if err := b.sessions.Prepare(ctx, req.Failed); err != nil {
 		return nil, err
 	}
 	return contend.Acquire(ctx, req, &acquisition{b: b, req: req})
@@ -42,6 +42,10 @@ type acquisition struct {
 	known  *lease           // what Wait has just seen, so that Try need not ask for it
 	crowd  time.Duration    // how long to let others try first. It grows with the number of waiters
 	failed bool             // the outcome of a request is unknown: it may have taken the lock, or may do so later
+
+	owner    backend.Owner // of the last holder that Try has seen
+	fence    uint64        // the highest one that Try has seen
+	vanished contend.LastSeen
 }
 
 // Try takes the lock if it is free, or if the lease of its holder is over.
@@ -49,11 +53,21 @@ func (c *acquisition) Try(ctx context.Context) (backend.Hold, error) {
 	h := &hold{b: c.b, name: c.req.Name, ttl: c.req.TTL, grant: backend.Grant{Token: c.req.Token}}
 	known, length := c.known, time.Duration(0)
 	c.known = nil
+	var reserved *state
 	stored, err := c.b.change(ctx, c.req.Name, known, func(s *state) (err error) {
 		c.look(s.lease)
+		c.fence = max(c.fence, s.Fence)
+		s.RaiseFence(c.fence)
+		reserved = nil
 		if len(s.Holders) == 0 || s.Holders[0].Token != c.req.Token { // else the answer to an earlier try was lost
 			if !c.over() {
-				return &backend.BusyError{Holders: s.status().Holders}
+				holders := s.status().Holders
+				c.owner = holders[0].Owner
+				return &backend.BusyError{Holders: holders}
+			}
+			if left := c.vanished.Left(); left > 0 {
+				reserved = s
+				return s.reserve(c.owner, left)
 			}
 			if err := s.take(c.req); err != nil {
 				return err
@@ -71,6 +85,11 @@ func (c *acquisition) Try(ctx context.Context) (backend.Hold, error) {
 		}
 		return nil, err
 	}
+	if reserved != nil {
+		c.look(*stored)
+		c.vanished = contend.LastSeen{} // the placeholder counts now, which dlock release --force can remove
+		return nil, &backend.BusyError{Holders: reserved.status().Holders}
+	}
 	h.seen.Store(stored)
 	h.grant.Lease = h.lease(stored, length)
 	return h, nil
@@ -78,6 +97,10 @@ func (c *acquisition) Try(ctx context.Context) (backend.Hold, error) {
 
 // look notes when the holder or its lease has changed. Other changes, such as a new label, do not count.
 func (c *acquisition) look(l lease) {
+	if c.seen.Spec.Holder != "" && !l.follows(&c.seen) {
+		c.vanished.Held(nil, c.seen.length())
+		c.vanished.Vanished()
+	}
 	if c.since.IsZero() || l.Spec != c.seen.Spec {
 		c.since = boottime.Now()
 	}
@@ -109,7 +132,12 @@ func (c *acquisition) Wait(ctx context.Context) error {
 	defer turn.Stop()
 	free := false
 	err := c.b.watch(watching, c.seen, func(l lease) bool {
+		shorter := l.Spec.Holder != "" && l.length() < c.seen.length()
+		detached := l.Spec.Holder == c.seen.Spec.Holder && l.length() != c.seen.length()
 		c.look(l)
+		if shorter || detached {
+			return true
+		}
 		if free && !c.over() {
 			c.crowd /= 2
 			turn.Reset(longestWatch)
@@ -135,7 +163,7 @@ func (c *acquisition) Withdraw(ctx context.Context) {
 		return
 	}
 	_, _ = c.b.change(ctx, c.req.Name, nil, func(s *state) error {
-		if s.release(c.req.Token, nil) != nil {
+		if s.release(c.req.Token, 0, nil) != nil {
 			s.Fence++ // changes the Lease, so that a delayed request cannot succeed any more
 		}
 		return nil

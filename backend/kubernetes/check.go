@@ -11,16 +11,20 @@ import (
 
 var _ backend.Checker = (*Backend)(nil)
 
-// verbs are the rights on Leases that dlock needs. Only dlock bench deletes Leases.
+// verbs are the rights on Leases that dlock needs. Without "delete", Forget leaves an empty Lease.
 var verbs = []string{"get", "list", "watch", "create", "patch"}
 
 // Check checks the version of the server, and the rights of this user.
 func (b *Backend) Check(ctx context.Context, _ time.Duration) []backend.Check {
-	var version struct{ GitVersion string }
+	var version serverVersion
 	if err := b.request(ctx, http.MethodGet, "/version", nil, &version); err != nil {
 		return []backend.Check{backend.Problem("server", backend.Warn, "check the kubeconfig or the service account", "%v", err)}
 	}
 	checks := []backend.Check{backend.Good("server", "Kubernetes %s", version.GitVersion), b.checkRights(ctx)}
+	if !version.datesRenewals() {
+		checks[0] = backend.Problem("server", backend.Warn, "upgrade to Kubernetes 1.25 or newer",
+			"Kubernetes %s does not tell when a Lease was renewed: an earlier dlock takes locks that are held, and --no-wait never takes the Lease of a crashed controller", version.GitVersion)
+	}
 	if b.clock.Known() {
 		checks = append(checks, backend.ClockCheck(time.UnixMicro(int64(b.clock.Now())), time.Now()))
 	}

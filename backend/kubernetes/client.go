@@ -2,6 +2,7 @@ package kubernetes
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -10,14 +11,14 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"net"
 	"net/http"
 	"net/url"
-	"os"
 	"strings"
+	"time"
 
-	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/record"
+	"github.com/dlock/dlock/internal/httpclient"
+	"github.com/dlock/dlock/internal/limited"
 )
 
 // session has the credentials and the connections for one API server.
@@ -46,62 +47,40 @@ func (c *cluster) connect(ctx context.Context, clock *record.HTTPClock) (*sessio
 		}
 		config.Certificates = []tls.Certificate{pair}
 	}
-	// It uses HTTP/1.1, so that a request that is not answered costs only its own connection.
-	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: config, MaxIdleConnsPerHost: 2}
-	if c.proxy != nil {
-		transport.Proxy = http.ProxyURL(c.proxy)
-	}
-	return &session{c, &http.Client{Transport: clock.Transport(transport)}}, nil
+	transport := httpclient.NewTransport(httpclient.Options{TLS: config, Proxy: c.proxy})
+	return &session{c, httpclient.New(clock.Transport(transport))}, nil
 }
 
-// login runs the plugin before the first try to take the lock, since the time limit for a try is shorter. If that takes
-// long, tell makes dlock print what it waits for.
-func (b *Backend) login(ctx context.Context, tell func(error)) error {
-	if b.cluster.plugin == nil {
-		return nil
-	}
-	waiting := backend.Failures{Tell: tell}
-	program := b.cluster.plugin.Command
-	_ = waiting.Add(fmt.Errorf("%s, which the kubeconfig names, has printed no credentials yet", program))
-	defer waiting.End()
-	ctx, cancel := backend.AtLeast(ctx, backend.LoginLimit)
-	defer cancel()
-	_, err := b.session(ctx)
-	return err
-}
-
-// session returns the session for the next request.
-func (b *Backend) session(ctx context.Context) (*session, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.current != nil {
-		return b.current, nil
-	}
-	s, err := b.cluster.connect(ctx, &b.clock)
+// newSession returns a session with new credentials, and their end.
+func (b *Backend) newSession(ctx context.Context) (*session, time.Time, error) {
+	s, err := cmp.Or(b.reread.Load(), b.cluster).connect(ctx, &b.clock)
 	if err != nil {
-		return nil, &backend.ServiceError{Msg: fmt.Sprintf("%s: %v", b.opts.address(), err), Kind: backend.ErrDenied, Err: err, Final: true, Unchanged: true}
+		return nil, time.Time{}, httpclient.StatusError(b.opts.address(), http.StatusUnauthorized, err)
 	}
-	b.current = s
-	return s, nil
+	if old := b.current.Swap(s); old != nil {
+		old.http.CloseIdleConnections()
+	}
+	return s, s.expires, nil
 }
 
-// readAgain returns a session with the credentials as they are now. The plugin may take longer than the request that
-// needs them, and the next request then uses them.
-func (b *Backend) readAgain() (*session, error) {
-	c, err := b.opts.cluster()
-	if err != nil {
-		return nil, err
+// readAgain reads the credentials of the context with which this process started. If that context leads elsewhere now,
+// its credentials are meant for another server, and the old ones stay.
+func (b *Backend) readAgain() (*cluster, error) {
+	o, first := b.opts, b.cluster
+	o.Context, o.InCluster = first.context, first.inPod
+	c, err := o.cluster()
+	if err != nil || c.server != first.server || c.serverName != first.serverName || c.proxyHost() != first.proxyHost() {
+		return cmp.Or(b.reread.Load(), first), nil // its plugin may still print new ones
 	}
-	return c.connect(context.Background(), &b.clock)
+	return c, nil
 }
 
-// use replaces the session after the server has refused its credentials.
-func (b *Backend) use(s *session) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.current.http.CloseIdleConnections()
-	s.server = b.cluster.server
-	b.current = s
+func (c *cluster) proxyHost() string { return cmp.Or(c.proxy, &url.URL{}).Host }
+
+// use replaces the credentials after the server has refused them.
+func (b *Backend) use(c *cluster) {
+	b.reread.Store(c)
+	b.sessions.Refused()
 }
 
 // request sends a request, and decodes the answer.
@@ -110,8 +89,7 @@ func (b *Backend) request(ctx context.Context, method, path string, body, answer
 	if err != nil {
 		return err
 	}
-	defer resp.Body.Close()
-	text, err := io.ReadAll(resp.Body) // all of it, so that the connection can be used again
+	text, err := httpclient.ReadBody(resp, limited.Record)
 	if err == nil {
 		err = json.Unmarshal(text, answer)
 	}
@@ -121,16 +99,19 @@ func (b *Backend) request(ctx context.Context, method, path string, body, answer
 // send sends a request. If the server refuses credentials that it accepted before, send reads them again.
 func (b *Backend) send(ctx context.Context, method, path string, body any) (resp *http.Response, err error) {
 	err = b.reloader.Connect(b.cluster.server, func() error {
-		s, err := b.session(ctx)
+		s, err := b.sessions.Get(ctx)
 		if err != nil {
 			return err
 		}
 		resp, err = s.send(ctx, method, path, body)
-		if err == nil && resp.StatusCode >= 300 {
+		if err == nil && resp.StatusCode == http.StatusUnauthorized {
 			err = newRefusal(resp)
 		}
 		return b.translate(method, err)
 	}, func(err error) bool { return code(err) == http.StatusUnauthorized }, b.use)
+	if err == nil && resp.StatusCode >= 300 { // the server has accepted the credentials all the same
+		err = b.translate(method, newRefusal(resp))
+	}
 	return resp, err
 }
 
@@ -150,11 +131,14 @@ func (s *session) send(ctx context.Context, method, path string, body any) (*htt
 	maps.Copy(req.Header, s.header)
 	token := s.token
 	if s.tokenFile != "" {
-		text, err := os.ReadFile(s.tokenFile)
-		if err != nil {
+		text, err := limited.ReadText(s.tokenFile, limited.SmallFile)
+		if errors.Is(err, limited.ErrTooLarge) {
+			return nil, httpclient.StatusError(s.server, http.StatusUnauthorized, err)
+		}
+		if err != nil && token == "" {
 			return nil, err
 		}
-		token = strings.TrimSpace(string(text))
+		token = cmp.Or(strings.TrimSpace(string(text)), token)
 	}
 	if token != "" {
 		req.Header.Set("Authorization", "Bearer "+token)
@@ -177,9 +161,8 @@ type refusal struct {
 func (r *refusal) Error() string { return r.Message }
 
 func newRefusal(resp *http.Response) error {
-	defer resp.Body.Close()
 	r := &refusal{Code: resp.StatusCode}
-	text, _ := io.ReadAll(io.LimitReader(resp.Body, 1<<20))
+	text, _ := httpclient.ReadBody(resp, limited.SmallFile)
 	if json.Unmarshal(text, r) != nil || r.Message == "" { // a proxy has answered
 		r.Message = resp.Status
 	}
@@ -196,26 +179,23 @@ func code(err error) int {
 
 // translate turns an error of a request into one of package backend.
 func (b *Backend) translate(method string, err error) error {
-	if _, translated := errors.AsType[*backend.ServiceError](err); translated || err == nil {
-		return err
+	if err == nil {
+		return nil
 	}
-	address := b.opts.address()
-	if u, ok := errors.AsType[*url.Error](err); ok {
-		err = u.Err // without the URL of the request
+	address, status := b.opts.address(), code(err)
+	e := httpclient.NetworkError(address, err)
+	if status != 0 {
+		e = httpclient.StatusError(address, status, err)
 	}
-	e := backend.NetworkError(address, err)
-	dial, isNetwork := errors.AsType[*net.OpError](err)
-	e.Unchanged = method == http.MethodGet || isNetwork && dial.Op == "dial"
-	switch status := code(err); status {
-	case 0:
+	switch status {
 	case http.StatusUnauthorized:
-		e.Kind, e.Final, e.Unchanged = backend.ErrDenied, true, true
 		e.Msg = address + " refuses the credentials"
-	case http.StatusForbidden:
-		e.Kind, e.Final, e.Unchanged = backend.ErrDenied, true, true
-	default: // the server may still carry out a request after an error of its own
-		e.Unchanged = e.Unchanged || status < 500
-		e.Final = status < 500 && status != http.StatusTooManyRequests && status != http.StatusRequestTimeout && status != http.StatusGone
+		if strings.HasPrefix(b.cluster.server, "http:") {
+			e.Msg += "; like kubectl, dlock sends them only to an https:// server"
+		}
+	case http.StatusGone: // only this watch or list is too old
+		e.Final = false
 	}
+	e.Unchanged = e.Unchanged || method == http.MethodGet
 	return e
 }

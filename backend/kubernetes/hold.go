@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"net/http"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -55,14 +53,19 @@ func (h *hold) extend(s *state) (time.Duration, error) {
 	if _, err := s.Renew(s.now, h.grant.Token, h.ttl); err != nil {
 		return 0, err
 	}
-	s.Holders[0].TTL = h.ttl
+	s.Holders[0].TTL, s.Holders[0].Expires, s.Holders[0].Tracked = h.ttl, 0, true // only the Lease says when it ends
 	return s.extend(h.ttl), nil
 }
 
 // Release releases the lock, and stores the last run.
 func (h *hold) Release(ctx context.Context, ran *backend.Result) error {
+	return h.Detach(ctx, 0, ran)
+}
+
+// Detach keeps the lock for left without this process, and stores the last run.
+func (h *hold) Detach(ctx context.Context, left time.Duration, ran *backend.Result) error {
 	return contend.Release(ctx, func(ctx context.Context) error {
-		_, err := h.b.change(ctx, h.name, h.seen.Swap(nil), func(s *state) error { return s.release(h.grant.Token, ran) })
+		_, err := h.b.change(ctx, h.name, h.seen.Swap(nil), func(s *state) error { return s.release(h.grant.Token, left, ran) })
 		return err
 	})
 }
@@ -90,7 +93,7 @@ func (b *Backend) Revoke(ctx context.Context, name, prefix string, immediately b
 		if s.Spec.Holder != "" && len(s.Holders) == 0 {
 			return fmt.Errorf("%w: another program holds this lock, and dlock does not release it. Its Lease is %s", backend.ErrUnsupported, s.Metadata.Name)
 		}
-		revoked, err := s.Revoke(s.now, prefix, immediately)
+		revoked, err := s.RevokeBy(s.now, prefix, immediately, backend.Revoker(ctx))
 		found = revoked.Status(s.now)
 		if err == nil && len(s.Holders) == 0 {
 			s.free()
@@ -98,67 +101,4 @@ func (b *Backend) Revoke(ctx context.Context, name, prefix string, immediately b
 		return err
 	})
 	return found, err
-}
-
-func (b *Backend) inspect(ctx context.Context, name string) (*state, error) {
-	l, err := b.load(ctx, name)
-	if err != nil {
-		return nil, err
-	}
-	return b.read(l, name)
-}
-
-// Inspect returns the state of locks. Without names, it returns all listed locks.
-func (b *Backend) Inspect(ctx context.Context, names ...string) (list []backend.Status, err error) {
-	if len(names) == 0 {
-		return b.inspectAll(ctx)
-	}
-	for _, name := range names {
-		s, err := b.inspect(ctx, name)
-		if err != nil {
-			return nil, err
-		}
-		list = append(list, s.status())
-	}
-	return list, nil
-}
-
-func (b *Backend) inspectAll(ctx context.Context) (list []backend.Status, err error) {
-	var all struct{ Items []lease }
-	if err := b.request(ctx, http.MethodGet, b.path(""), nil, &all); err != nil {
-		return nil, err
-	}
-	for _, l := range all.Items {
-		name, ok := b.nameOf(&l)
-		if !ok {
-			continue
-		}
-		status := backend.Status{Name: name}
-		if s, err := b.read(&l, name); err != nil {
-			status.Err = err
-		} else {
-			status = s.status()
-		}
-		if status.Listed() {
-			list = append(list, status)
-		}
-	}
-	slices.SortFunc(list, func(a, b backend.Status) int { return strings.Compare(a.Name, b.Name) })
-	return list, nil
-}
-
-// Forget deletes the Lease of a free lock.
-func (b *Backend) Forget(ctx context.Context, name string) error {
-	s, err := b.inspect(ctx, name)
-	if err != nil || s.Metadata.UID == "" {
-		return err
-	}
-	unchanged := map[string]any{"preconditions": map[string]string{"uid": s.Metadata.UID, "resourceVersion": s.Metadata.Version}}
-	if s.Spec.Holder == "" {
-		err = b.request(ctx, http.MethodDelete, b.path(s.Metadata.Name), unchanged, new(any))
-	}
-	if s.Spec.Holder != "" || code(err) == http.StatusConflict {
-		return fmt.Errorf("%w: somebody holds the lock", backend.ErrInvalid)
-	}
-	return err
 }

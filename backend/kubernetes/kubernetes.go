@@ -10,12 +10,15 @@
 package kubernetes
 
 import (
+	"fmt"
+	"slices"
 	"strings"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/record"
+	"github.com/dlock/dlock/internal/httpclient"
 )
 
 // Options describe where the locks are.
@@ -23,20 +26,24 @@ type Options struct {
 	Namespace  string // of Kubernetes; empty for that of the pod or of the context
 	Kubeconfig string // a file; empty for the default
 	Context    string // in the kubeconfig; empty for the current one
+	InCluster  bool   // use the service account of the pod, also if there is a kubeconfig
 
 	Prefix string // of lock names; the namespace of dlock
 	Warn   func(string)
+	Alert  func(string) // see backend.Settings; nil means Warn
 }
 
 // Backend has the locks of one namespace of Kubernetes. It connects when it is first used.
 type Backend struct {
-	opts     Options
-	cluster  *cluster
-	clock    record.HTTPClock
-	reloader backend.Reloader[*session]
+	opts    Options
+	cluster *cluster
+	clock   record.HTTPClock
+	version atomic.Pointer[serverVersion] // nil until it is needed
 
-	mu      sync.Mutex
-	current *session // nil until the first request
+	reloader backend.Reloader[*cluster]
+	reread   atomic.Pointer[cluster] // with newer credentials, or nil
+	sessions httpclient.Credentials[*session]
+	current  atomic.Pointer[session] // nil until the first request
 }
 
 var (
@@ -45,7 +52,7 @@ var (
 )
 
 // schemes lists the URLs of this service.
-var schemes = []backend.Scheme{{Name: "k8s", Form: "k8s:///NAMESPACE", Options: []string{"kubeconfig", "context"}}}
+var schemes = []backend.Scheme{{Name: "k8s", Form: "k8s:///NAMESPACE", Options: []string{"kubeconfig", "context", "in-cluster"}}}
 
 // Open opens the locks that a URL names.
 func Open(raw string, s backend.Settings) (backend.Backend, error) {
@@ -53,7 +60,7 @@ func Open(raw string, s backend.Settings) (backend.Backend, error) {
 	if err != nil {
 		return nil, err
 	}
-	opts.Prefix, opts.Warn = s.NamespaceOr(""), s.Warn
+	opts.Prefix, opts.Warn, opts.Alert = s.NamespaceOr(""), s.Warn, s.Alert
 	return New(opts)
 }
 
@@ -64,7 +71,10 @@ func ParseURL(raw string) (Options, error) {
 		return Options{}, err
 	}
 	o := Options{Namespace: strings.Trim(a.Path, "/"), Kubeconfig: a.Options["kubeconfig"], Context: a.Options["context"]}
+	o.InCluster = a.Options["in-cluster"] == "true"
 	switch {
+	case !slices.Contains([]string{"", "true", "false"}, a.Options["in-cluster"]):
+		return o, backend.InvalidURL("?in-cluster must be true or false")
 	case a.Login != backend.Login{}:
 		return o, backend.InvalidURL("it cannot contain a user or a password. Put them into a kubeconfig: k8s:///NAMESPACE?kubeconfig=FILE")
 	case o.Namespace != "" && (!isObjectName(o.Namespace) || strings.Contains(o.Namespace, ".")):
@@ -76,7 +86,10 @@ func ParseURL(raw string) (Options, error) {
 // address returns the URL of the locks.
 func (o Options) address() string {
 	a := backend.Address{Scheme: "k8s", Path: "/" + o.Namespace, Options: map[string]string{"kubeconfig": o.Kubeconfig, "context": o.Context}}
-	return a.Show("kubeconfig", "context")
+	if o.InCluster {
+		a.Options["in-cluster"] = "true"
+	}
+	return a.Show("kubeconfig", "context", "in-cluster")
 }
 
 // New returns a Backend. It reads the kubeconfig or the files of the pod, but does not connect. Errors are ErrInvalid.
@@ -88,9 +101,19 @@ func New(opts Options) (*Backend, error) {
 	if err != nil {
 		return nil, backend.InvalidURL("%v", err)
 	}
+	if opts.Alert == nil {
+		opts.Alert = opts.Warn
+	}
+	for _, alert := range c.alerts {
+		opts.Alert(alert)
+	}
 	opts.Namespace = c.namespace
 	b := &Backend{opts: opts, cluster: c}
-	b.reloader = backend.Reloader[*session]{Read: b.readAgain, Address: func(s *session) string { return s.server }, Warn: opts.Warn}
+	b.reloader = backend.Reloader[*cluster]{Read: b.readAgain, Address: func(c *cluster) string { return c.server }, Warn: opts.Warn}
+	b.sessions.Fetch, b.sessions.Pending = b.newSession, opts.address()+" does not answer"
+	if c.plugin != nil {
+		b.sessions.Pending = fmt.Sprintf("%s, which the kubeconfig names, has printed no credentials yet", c.plugin.Command)
+	}
 	return b, nil
 }
 
@@ -108,10 +131,8 @@ func (b *Backend) Limits() backend.Limits {
 
 // Close closes the connections.
 func (b *Backend) Close() error {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.current != nil {
-		b.current.http.CloseIdleConnections()
+	if s := b.current.Load(); s != nil {
+		s.http.CloseIdleConnections()
 	}
 	return nil
 }

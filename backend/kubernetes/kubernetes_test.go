@@ -1,6 +1,7 @@
 package kubernetes
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -11,12 +12,33 @@ import (
 	"testing"
 	"time"
 
-	"go.yaml.in/yaml/v3"
-
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/record"
 )
+
+func open(t testing.TB, url, prefix string) backend.Backend {
+	t.Helper()
+	b, err := Open(url, backend.Settings{Namespace: prefix, NamespaceSet: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return b
+}
+
+// use opens the locks of a URL until the test ends.
+func use(t testing.TB, url string) backend.Backend {
+	t.Helper()
+	b := open(t, url, "")
+	t.Cleanup(func() { b.Close() })
+	return b
+}
+
+func exclusive(name string) backend.Request {
+	return backendtest.Request(name, backendtest.Exclusive)
+}
+
+const leases = "/apis/coordination.k8s.io/v1/namespaces/jobs/leases"
 
 func FuzzParseURL(f *testing.F) {
 	backendtest.URLs(f, schemes, func(raw string) (string, error) {
@@ -127,30 +149,6 @@ users:
   user:
 `
 
-// TestYAML compares parseYAML with a library.
-func TestYAML(t *testing.T) {
-	var ours, theirs any
-	if err := errors.Join(parseYAML(config, &ours), yaml.Unmarshal([]byte(config), &theirs)); err != nil {
-		t.Fatal(err)
-	}
-	if got, want := fmt.Sprint(ours), fmt.Sprint(theirs); got != want {
-		t.Errorf("got\n%s\nwant\n%s", got, want)
-	}
-	encoded, err := json.Marshal(theirs)
-	if err == nil {
-		err = parseYAML(string(encoded), &ours)
-	}
-	if err != nil || fmt.Sprint(ours) != fmt.Sprint(theirs) {
-		t.Errorf("JSON: %v, %v", ours, err)
-	}
-	for _, text := range []string{"", "a", "a: &x b", "a: {b: c}", "a: b\n c: d\ne", "\ta: b", "- a\nb: c", "a:\n  b: c\n d: e"} {
-		var k kubeconfig
-		if err := parseYAML(text, &k); err == nil {
-			t.Errorf("%q is accepted", text)
-		}
-	}
-}
-
 func FuzzKubeconfig(f *testing.F) {
 	f.Add(config, "one")
 	f.Add("", "")
@@ -218,8 +216,8 @@ func TestPluginFails(t *testing.T) {
 // TestKubeconfigFields checks the fields for which an API server in a test has no use.
 func TestKubeconfigFields(t *testing.T) {
 	parse := func(cluster, user string) (*cluster, error) {
-		const config = `{"contexts": [{}], "clusters": [{"cluster": {%s}}], "users": [{"user": {%s}}]}`
-		k, err := parseKubeconfig(fmt.Sprintf(config, cluster, user), "")
+		const config = `{"contexts": [{}], "clusters": [{"cluster": {"server": "https://host", %s}}], "users": [{"user": {%s}}]}`
+		k, err := parseKubeconfig(fmt.Sprintf(config, cmp.Or(cluster, `"proxy-url": ""`), user), "")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -262,9 +260,16 @@ func write(t *testing.T, file, text string) {
 	}
 }
 
+// recentServer returns a Backend that need not ask for the version of its server.
+func recentServer() *Backend {
+	b := &Backend{}
+	b.version.Store(&serverVersion{"v1.34.0"})
+	return b
+}
+
 // TestOver checks when a request may take a lock whose holder does not answer.
 func TestOver(t *testing.T) {
-	b := &Backend{}
+	b := recentServer()
 	now := time.Now()
 	b.clock.Observe(now.UTC().Format(http.TimeFormat), now)
 	changed := func(ago time.Duration, s spec) lease {
@@ -289,7 +294,7 @@ func TestOver(t *testing.T) {
 	} {
 		c := &acquisition{b: b}
 		look := func() {
-			s, err := b.read(&tt.lease, "j")
+			s, err := b.read(t.Context(), &tt.lease, "j")
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -335,7 +340,7 @@ func FuzzLease(f *testing.F) {
 			return
 		}
 		l.Metadata.Annotations = map[string]string{annotation: note}
-		s, err := (&Backend{}).read(&l, "j")
+		s, err := recentServer().read(t.Context(), &l, "j")
 		if err != nil {
 			return
 		}

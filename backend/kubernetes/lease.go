@@ -6,10 +6,8 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
+	"errors"
 	"fmt"
-	"net/http"
-	"net/url"
-	"strconv"
 	"strings"
 	"time"
 
@@ -48,18 +46,19 @@ type spec struct {
 // annotation has what dlock remembers about a lock.
 const annotation = "dlock/lock"
 
-// note is the content of the annotation.
+// note is what the annotation has beside the fields of a record.Record, which keeps them as unknown fields.
 type note struct {
 	Prefix string `json:"prefix,omitempty"`
 	Name   string `json:"name"`
-	record.Record
 }
 
 // state is a Lease with the content of its annotation.
 type state struct {
 	lease
 	note
-	now record.Time // clock of the server
+	record.Record
+	now     record.Time // clock of the server
+	changed time.Time   // see Backend.lastChange
 }
 
 // clockMargin is more than the clocks of two API servers differ.
@@ -68,24 +67,44 @@ const clockMargin = time.Minute
 // read reads a Lease with its annotation. The error says that dlock did not write the annotation.
 //
 // The lock of a holder that crashed long ago is free. Only a process that waits can watch a lease until its end. All
-// others need the clock of the server, so there is a margin. Times that clients have written do not count.
-func (b *Backend) read(l *lease, name string) (*state, error) {
-	s := &state{lease: *l, note: note{Prefix: b.opts.Prefix, Name: name}, now: b.clock.Now()}
-	if b.clock.Known() && s.left(s.now) < -clockMargin {
-		s.Spec.Holder = ""
-	}
-	text, found := l.Metadata.Annotations[annotation]
-	if !found {
-		return s, nil
-	}
-	if err := json.Unmarshal([]byte(text), &s.note); err != nil || s.Prefix != b.opts.Prefix || s.Name != name {
-		return nil, &backend.ServiceError{
-			Msg:  fmt.Sprintf("%s: the annotation %s of the Lease %s is not from dlock, and dlock does not overwrite it", b.opts.address(), annotation, l.Metadata.Name),
-			Kind: backend.ErrUnavailable, Err: err, Final: true, Unchanged: true,
-		}
+// others need the clock of the server, so there is a margin. Times on the clocks of clients do not count.
+func (b *Backend) read(ctx context.Context, l *lease, name string) (s *state, err error) {
+	s = &state{lease: *l, note: note{Prefix: b.opts.Prefix, Name: name}, now: b.clock.Now()}
+	if s.Record, err = b.decode(l, s.note); err != nil {
+		return nil, err
 	}
 	s.RemoveCrashed(func(h record.Holder) bool { return !strings.HasSuffix(s.Spec.Holder, "_"+h.Token) })
+	if s.changed, err = b.lastChange(ctx, s); err != nil {
+		return nil, err
+	}
+	if b.clock.Known() && (s.left() < -clockMargin || s.minHoldOver()) {
+		s.Spec.Holder = ""
+		s.RemoveCrashed(func(record.Holder) bool { return true })
+	}
+	s.Last = s.Last.NotAfter(s.now)
 	return s, nil
+}
+
+// decode returns the record in the annotation, or a new one.
+func (b *Backend) decode(l *lease, want note) (record.Record, error) {
+	text, _ := json.Marshal(want) // strings cannot fail
+	if stored, found := l.Metadata.Annotations[annotation]; found {
+		text = []byte(stored)
+	}
+	r, err := record.Decode(text)
+	got := note{Prefix: want.Prefix}
+	if errors.Is(err, backend.ErrNewerFormat) || err == nil && json.Unmarshal(text, &got) == nil && got == want {
+		return r, err
+	}
+	return r, &backend.ServiceError{
+		Msg:  fmt.Sprintf("%s: the annotation %s of the Lease %s is not from dlock, and dlock does not overwrite it", b.opts.address(), annotation, l.Metadata.Name),
+		Kind: backend.ErrUnavailable, Err: err, Final: true, Unchanged: true,
+	}
+}
+
+// minHoldOver reports whether the time of Detach has passed. No command runs under such a lock, so it needs no margin.
+func (s *state) minHoldOver() bool {
+	return len(s.Holders) == 1 && s.Holders[0].Owner.MinHold && s.Holders[0].Expires != 0 && s.Holders[0].Expires <= s.now
 }
 
 // length returns the length of the lease that others must wait for.
@@ -96,20 +115,14 @@ func (l *lease) length() time.Duration {
 // defaultSeconds is the LeaseDuration of client-go.
 const defaultSeconds = 15
 
-// left estimates how long the lease lasts after now, or for how long it has been over. The server tells only the
+// left estimates how long the lease still lasts, or for how long it has been over. The server tells only the
 // second of the last change, and servers may have different clocks. If the server does not tell it, the lease has just
 // begun.
-func (l *lease) left(now record.Time) time.Duration {
-	var changed time.Time
-	for _, m := range l.Metadata.Managed {
-		if m.Time.After(changed) {
-			changed = m.Time
-		}
+func (s *state) left() time.Duration {
+	if s.changed.IsZero() {
+		return s.length()
 	}
-	if changed.IsZero() {
-		return l.length()
-	}
-	return changed.Add(l.length() - spare).Sub(time.UnixMicro(int64(now)))
+	return s.changed.Add(s.length() - spare).Sub(time.UnixMicro(int64(s.now)))
 }
 
 // spare is what dlock adds to the length of a lease, as a margin for clients that count in whole seconds.
@@ -118,7 +131,7 @@ const spare = time.Second
 // extend renews the lease for ttl, and never shortens it. It returns the length of the lease for its holder.
 func (s *state) extend(ttl time.Duration) time.Duration {
 	if s.Spec.Seconds > 0 {
-		ttl = max(ttl, min(s.left(s.now)+clockMargin, s.length()-spare))
+		ttl = max(ttl, min(s.left()+clockMargin, s.length()-spare))
 	}
 	s.Spec.Seconds = int32((ttl + spare + time.Second - 1) / time.Second)
 	// client-go sees a renewal only if it is in another second than the one before, also if the clock was set back.
@@ -135,13 +148,18 @@ const timeFormat = "2006-01-02T15:04:05.000000Z"
 
 func (s *state) time() string { return time.UnixMicro(int64(s.now)).UTC().Format(timeFormat) }
 
-// release releases the lock, or returns ErrLost if token does not hold it. If ran is set, it becomes the last run.
-func (s *state) release(token string, ran *backend.Result) error {
-	err := s.Release(s.now, token, ran)
-	if err == nil {
-		s.free()
+// release ends the hold of token after left, or returns ErrLost if it has none. If ran is set, it becomes the last run.
+func (s *state) release(token string, left time.Duration, ran *backend.Result) error {
+	if err := s.Detach(s.now, token, left, ran); err != nil {
+		return err
 	}
-	return err
+	if len(s.Holders) == 0 {
+		s.free()
+		return nil
+	}
+	s.Spec.Seconds = 0 // the lease may get shorter
+	s.extend(left)
+	return nil
 }
 
 // free makes the lock free, as client-go does.
@@ -159,7 +177,10 @@ func (s *state) status() backend.Status {
 		}}
 	}
 	for i := range status.Holders {
-		status.Holders[i].Leased, status.Holders[i].Left = true, s.left(s.now)
+		status.Holders[i].Leased, status.Holders[i].Left = true, s.left()
+	}
+	if p := s.period(); p.Text != nil {
+		status.Period = &p
 	}
 	return status
 }
@@ -200,103 +221,4 @@ func isObjectName(name string) bool {
 		}
 	}
 	return len(name) <= 253
-}
-
-// path returns the path of a Lease, or that of all Leases.
-func (b *Backend) path(object string) string {
-	path := "/apis/coordination.k8s.io/v1/namespaces/" + b.opts.Namespace + "/leases"
-	if object != "" {
-		path += "/" + object
-	}
-	return path
-}
-
-// load returns the Lease of a lock. If it does not exist, its UID is empty.
-func (b *Backend) load(ctx context.Context, name string) (*lease, error) {
-	if err := backend.CheckName(name); err != nil {
-		return nil, err
-	}
-	l := &lease{}
-	err := b.request(ctx, http.MethodGet, b.path(objectName(b.opts.Prefix, name)), nil, l)
-	if code(err) == http.StatusNotFound {
-		return &lease{Metadata: metadata{Name: objectName(b.opts.Prefix, name)}}, nil
-	}
-	return l, err
-}
-
-// store stores a Lease if nobody has changed it meanwhile. The request names the UID too: a Lease that was deleted
-// and created again is another one.
-func (b *Backend) store(ctx context.Context, s *state) (*lease, error) {
-	text, err := json.Marshal(s.note)
-	if err != nil {
-		return nil, err
-	}
-	changed := lease{Metadata: s.Metadata, Spec: s.Spec}
-	changed.Metadata.Annotations, changed.Metadata.Managed = map[string]string{annotation: string(text)}, nil
-	method, path := http.MethodPatch, b.path(s.Metadata.Name)
-	if s.Metadata.UID == "" {
-		method, path = http.MethodPost, b.path("")
-	}
-	stored := &lease{sent: boottime.Now()}
-	return stored, b.request(ctx, method, path, changed, stored)
-}
-
-// change changes a lock. It repeats that if somebody else has changed the Lease meanwhile. It begins with the Lease
-// in known, or loads it if known is nil.
-func (b *Backend) change(ctx context.Context, name string, known *lease, edit func(*state) error) (*lease, error) {
-	for {
-		if known == nil {
-			var err error
-			if known, err = b.load(ctx, name); err != nil {
-				return nil, err
-			}
-		}
-		s, err := b.read(known, name)
-		if err == nil {
-			err = edit(s)
-		}
-		if err != nil {
-			return nil, err
-		}
-		stored, err := b.store(ctx, s)
-		deleted := code(err) == http.StatusNotFound && s.Metadata.UID != ""
-		if code(err) != http.StatusConflict && !deleted {
-			return stored, err
-		}
-		known = nil
-	}
-}
-
-// watch calls changed with the present version of a Lease, and with each new one, until changed returns true or ctx ends.
-func (b *Backend) watch(ctx context.Context, l lease, changed func(lease) bool) error {
-	query := url.Values{"watch": {"1"}, "fieldSelector": {"metadata.name=" + l.Metadata.Name}}
-	if end, ok := ctx.Deadline(); ok {
-		query.Set("timeoutSeconds", strconv.Itoa(int(time.Until(end)/time.Second)+1))
-	}
-	resp, err := b.send(ctx, http.MethodGet, b.path("")+"?"+query.Encode(), nil)
-	if err != nil {
-		return err
-	}
-	defer resp.Body.Close()
-	for events := json.NewDecoder(resp.Body); ; {
-		var event struct {
-			Type   string
-			Object json.RawMessage
-		}
-		if err := events.Decode(&event); err != nil {
-			return b.translate(http.MethodGet, err)
-		}
-		var next lease
-		switch event.Type {
-		case "ADDED", "MODIFIED":
-			err = json.Unmarshal(event.Object, &next)
-		case "DELETED":
-			next.Metadata.Name = l.Metadata.Name
-		default: // ERROR, if the server has forgotten the version
-			err = &refusal{Code: http.StatusGone, Message: "the watch has ended: " + string(event.Object)}
-		}
-		if err != nil || changed(next) {
-			return b.translate(http.MethodGet, err)
-		}
-	}
 }

@@ -13,6 +13,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -25,37 +26,22 @@ import (
 
 // Run these tests with "make test-kubernetes".
 
-func open(t testing.TB, url, prefix string) backend.Backend {
-	t.Helper()
-	b, err := Open(url, backend.Settings{Namespace: prefix, NamespaceSet: true})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return b
-}
-
-// use opens the locks of a URL until the test ends.
-func use(t testing.TB, url string) backend.Backend {
-	t.Helper()
-	b := open(t, url, "")
-	t.Cleanup(func() { b.Close() })
-	return b
-}
-
-func exclusive(name string) backend.Request {
-	return backendtest.Request(name, backendtest.Exclusive)
-}
-
 func TestConformance(t *testing.T) {
 	server, namespaces := k8stest.Start(t), 0
 	backendtest.Run(t, "", func(t *testing.T) backendtest.Service {
 		namespaces++
 		url := server.URL(fmt.Sprint("n", namespaces))
-		return backendtest.Service{Dial: func(prefix string) backend.Backend { return open(t, url, prefix) }}
+		path := strings.Replace(leases, "jobs", fmt.Sprint("n", namespaces), 1)
+		return backendtest.Service{
+			Dial: func(prefix string) backend.Backend { return open(t, url, prefix) },
+			Wipe: func() { server.Do(http.MethodDelete, path, nil) },
+			Newer: func(name string) {
+				newer := map[string]any{"annotations": map[string]string{annotation: `{"version":99}`}}
+				server.Do(http.MethodPatch, path+"/"+name, map[string]any{"metadata": newer})
+			},
+		}
 	})
 }
-
-const leases = "/apis/coordination.k8s.io/v1/namespaces/jobs/leases"
 
 // TestEdited lets somebody else change the Lease while the lock is held.
 func TestEdited(t *testing.T) {
@@ -93,6 +79,46 @@ func TestEdited(t *testing.T) {
 	}
 }
 
+// TestRestored brings back the free Lease while a run waits for the holder.
+func TestRestored(t *testing.T) {
+	server := k8stest.Start(t)
+	b := use(t, server.URL("jobs"))
+	backendtest.MustRelease(t, backendtest.MustAcquire(t, b, exclusive("j")))
+	backup, err := b.(*Backend).load(t.Context(), "j")
+	if err != nil {
+		t.Fatal(err)
+	}
+	h := backendtest.MustAcquire(t, b, backendtest.Detached(exclusive("j"), time.Hour))
+	waiter := backendtest.Wait(t, b, exclusive("j"))
+	server.Do(http.MethodPatch, leases+"/j", lease{Metadata: metadata{Annotations: backup.Metadata.Annotations}, Spec: backup.Spec})
+	backendtest.Eventually(t, "the waiter stores a placeholder", func() bool { return len(backendtest.InspectOne(t, b, "j").Holders) > 0 })
+	placeholder := backendtest.MustBeBusy(t, b, exclusive("j")).Holders[0]
+	waiter.StillWaits(t)
+	if _, err := b.Revoke(t.Context(), "j", placeholder.Token, false); err != nil || placeholder.Left < 50*time.Minute {
+		t.Fatalf("placeholder %+v, %v", placeholder, err)
+	}
+	if next := waiter.Hold(t).Grant().Fence; next <= h.Grant().Fence {
+		t.Errorf("fencing token %d after %d", next, h.Grant().Fence)
+	}
+}
+
+// TestManyLeases reads more Leases than one answer contains.
+func TestManyLeases(t *testing.T) {
+	server := k8stest.Start(t)
+	b := use(t, server.URL("jobs"))
+	var names []string
+	for i := range 510 {
+		names = append(names, fmt.Sprint("n", i))
+		server.Do(http.MethodPost, leases, lease{Metadata: metadata{Name: names[i]}, Spec: spec{Holder: "x", Seconds: 3600}})
+	}
+	for _, asked := range [][]string{nil, names} {
+		list, err := b.Inspect(t.Context(), asked...)
+		if held := slices.DeleteFunc(list, func(s backend.Status) bool { return len(s.Holders) == 0 }); err != nil || len(held) != len(names) {
+			t.Errorf("asked for %d names: %d are held, %v", len(asked), len(held), err)
+		}
+	}
+}
+
 // TestServerKnowsRenewals checks that the server's times show each renewal. A request that does not wait relies on them.
 func TestServerKnowsRenewals(t *testing.T) {
 	b := use(t, k8stest.Start(t).URL("jobs"))
@@ -117,7 +143,7 @@ func TestPod(t *testing.T) {
 	}
 	manifest := regexp.MustCompile("(?s)```text\n(apiVersion.*?)```").FindStringSubmatch(string(page))[1]
 	paths := map[string]string{
-		"ServiceAccount": "/api/v1/namespaces/jobs/serviceaccounts", "Job": "/apis/batch/v1/namespaces/jobs/jobs",
+		"ServiceAccount": "/api/v1/namespaces/jobs/serviceaccounts", "CronJob": "/apis/batch/v1/namespaces/jobs/cronjobs?fieldValidation=Strict",
 		"Role": "/apis/rbac.authorization.k8s.io/v1/namespaces/jobs/roles", "RoleBinding": "/apis/rbac.authorization.k8s.io/v1/namespaces/jobs/rolebindings",
 	}
 	for object := range strings.SplitSeq(manifest, "---\n") {
@@ -126,12 +152,13 @@ func TestPod(t *testing.T) {
 	}
 
 	serviceAccount = t.TempDir()
+	t.Setenv("KUBECONFIG", os.DevNull)
 	host, port, _ := net.SplitHostPort(server.Addr())
 	t.Setenv("KUBERNETES_SERVICE_HOST", host)
 	t.Setenv("KUBERNETES_SERVICE_PORT", port)
 	write(t, filepath.Join(serviceAccount, "ca.crt"), server.CA())
 	write(t, filepath.Join(serviceAccount, "namespace"), "jobs")
-	write(t, filepath.Join(serviceAccount, "token"), server.Token("jobs", "migrate"))
+	write(t, filepath.Join(serviceAccount, "token"), server.Token("jobs", "backup"))
 	b := use(t, "k8s://")
 	if address := b.Limits().Address; address != "k8s:///jobs" {
 		t.Errorf("the address is %s", address)
@@ -144,9 +171,16 @@ func TestPod(t *testing.T) {
 	if _, err := h.Renew(t.Context()); !backend.Retryable(err) {
 		t.Errorf("with an old token: %v", err)
 	}
-	write(t, filepath.Join(serviceAccount, "token"), server.Token("jobs", "migrate"))
+	write(t, filepath.Join(serviceAccount, "token"), server.Token("jobs", "backup"))
 	backendtest.MustRelease(t, h)
-	backendtest.MustRelease(t, waiter.Hold(t))
+
+	// The Role lacks the right to delete.
+	if err := errors.Join(waiter.Hold(t).Release(t.Context(), &backend.Result{}), b.(*Backend).Forget(t.Context(), "j")); err != nil {
+		t.Fatal(err)
+	}
+	if s := backendtest.InspectOne(t, b, "j"); s.Listed() {
+		t.Errorf("after forget: %+v", s)
+	}
 }
 
 // TestCredentials changes the token in the kubeconfig while a lock is held.

@@ -57,7 +57,7 @@ func Start(t testing.TB) *Server {
 		"--token-auth-file=" + s.file("tokens"), "--authorization-mode=RBAC",
 		"--service-account-issuer=https://localhost", "--service-account-signing-key-file=" + s.file("key"), "--service-account-key-file=" + s.file("cert"),
 		"--service-cluster-ip-range=10.0.0.0/24", "--endpoint-reconciler-type=none", "--enable-priority-and-fairness=false",
-		"--disable-admission-plugins=ServiceAccount,MutatingAdmissionWebhook,ValidatingAdmissionWebhook,MutatingAdmissionPolicy,ValidatingAdmissionPolicy",
+		"--disable-admission-plugins=ServiceAccount,MutatingAdmissionWebhook,ValidatingAdmissionWebhook",
 	}
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM([]byte(s.CA()))
@@ -214,31 +214,17 @@ func (s *Server) URL(namespace string) string {
 	return "k8s:///" + namespace + "?kubeconfig=" + s.Kubeconfig(s.Addr(), Admin)
 }
 
-// module has the API server, and a program with client-go.
-const module = "kubernetes"
-
-// Program returns the path of kube-apiserver. It is built once, which takes 16 minutes of processor time, and kept in
-// the user's cache directory.
+// Program returns the path of kube-apiserver, which must be in PATH.
 func Program(t testing.TB) string {
 	t.Helper()
-	dir, err := daemon.Module(module)
-	if err != nil {
-		t.Fatal(err)
-	}
-	sum, err := os.ReadFile(filepath.Join(dir, "go.sum"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return daemon.Cached(t, fmt.Sprintf("kube-apiserver-%.8x", sha256.Sum256(sum)), func(path string) error {
-		return daemon.Build(path, module, "k8s.io/kubernetes/cmd/kube-apiserver")
-	})
+	return daemon.Find(t, "kube-apiserver", "tools/with-server kubernetes-1.34 COMMAND")
 }
 
 // Elector builds the program that takes a lock with client-go, and returns its path.
 func Elector(t testing.TB) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "elector")
-	if err := daemon.Build(path, module, "."); err != nil {
+	if err := daemon.Build(path, "../peers/elector", "."); err != nil {
 		t.Fatal(err)
 	}
 	return path

@@ -1,0 +1,58 @@
+package kubernetes
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/google/uuid"
+
+	"github.com/dlock/dlock/backend"
+)
+
+// The annotations with the backend.PeriodRecord of a lock. Earlier releases leave them alone.
+const (
+	periodText    = "dlock/period"
+	periodVersion = "dlock/period-version" // new in each write
+)
+
+var _ backend.PeriodStore = (*Backend)(nil)
+
+func (s *state) period() backend.PeriodRecord {
+	a := s.Metadata.Annotations
+	return backend.PeriodRecord{Text: append([]byte(nil), a[periodText]...), Version: a[periodVersion], Now: time.UnixMicro(int64(s.now))}
+}
+
+func (s *state) setPeriod(text []byte) {
+	s.Metadata.Annotations = map[string]string{periodText: string(text), periodVersion: uuid.NewString()}
+}
+
+// LoadPeriod returns what is stored about the starts of a periodic job.
+func (b *Backend) LoadPeriod(ctx context.Context, name string) (backend.PeriodRecord, error) {
+	s, err := b.inspect(ctx, name)
+	if err != nil {
+		return backend.PeriodRecord{}, err
+	}
+	return s.period(), nil
+}
+
+var errPeriodChanged = errors.New("the period has changed")
+
+// SwapPeriod replaces the period if it is still old.
+func (b *Backend) SwapPeriod(ctx context.Context, name string, old backend.PeriodRecord, text []byte, _ time.Duration) (bool, error) {
+	if len(text) > backend.MaxPeriodSize {
+		return false, fmt.Errorf("%w period: %d bytes long, at most %d are allowed", backend.ErrInvalid, len(text), backend.MaxPeriodSize)
+	}
+	_, err := b.change(ctx, name, nil, func(s *state) error {
+		if s.period().Version != old.Version {
+			return errPeriodChanged
+		}
+		s.setPeriod(text)
+		return nil
+	})
+	if errors.Is(err, errPeriodChanged) {
+		return false, nil
+	}
+	return err == nil, err
+}
