@@ -127,6 +127,9 @@ func (c *child) sendTerm(s scope) {
 }
 
 func (c *child) sendKill() (left []proc.Process, over bool) {
+	if c.group.exists() && !c.group.alive() {
+		c.group = group{} // a stranger may get its ID while we wait for other processes
+	}
 	if c.group.exists() { // before the slower search
 		sig := unix.SIGSTOP
 		if c.noNested {
