@@ -19,9 +19,9 @@ const (
 	batchSize = 50              // locks that suffer a fault at the same time
 	faultTTL  = 5 * time.Second // long enough for renewals on a busy machine
 
-	// stubborn is a command that only SIGKILL ends. One of its processes leaves the session. It writes their numbers
-	// into the file of the witness.
-	stubborn = "trap '' TERM; echo $$ >&9; sleep 1000 & echo $! >&9; setsid sleep 1000 & echo $! >&9; " + sayStarted + "; wait"
+	// stubborn is a command that only SIGKILL ends. One of its processes leaves the session and clears its environment.
+	// It writes their PIDs into the file of the witness.
+	stubborn = "trap '' TERM; echo $$ >&9; sleep 1000 & echo $! >&9; env -i setsid sleep 1000 & echo $! >&9; " + sayStarted + "; wait"
 )
 
 // TestFaultTable kills many dlocks, and lets the server hang for many others. Each time, the command must be dead before

@@ -42,6 +42,9 @@ func ProcessFaults() []Fault {
 		{"interrupt", 2 * time.Second, onDlock(signal(syscall.SIGINT))},
 		{"terminate", 3 * time.Second, onDlock(signal(syscall.SIGTERM))},
 		{"revoke", 2 * time.Second, revoke},
+		{"kill script", 3 * time.Second, killScript},
+		{"kill keeper", 8 * time.Second, killKeeper},
+		{"kill dlock of a cleared job", 6 * time.Second, killAdopter},
 	}
 }
 
@@ -300,7 +303,7 @@ func (r *run) inside() (*process, string) {
 		_, commands := p.split()
 		for _, pid := range commands {
 			env, _ := os.ReadFile(fmt.Sprintf("/proc/%d/environ", pid))
-			if owner != "" && slices.Contains(strings.Split(string(env), "\x00"), "DLOCK_TOKEN="+owner) {
+			if owner != "" && !p.isScript() && slices.Contains(strings.Split(string(env), "\x00"), "DLOCK_TOKEN="+owner) {
 				return p, owner
 			}
 		}
@@ -327,6 +330,10 @@ func descendants(pid int) []int {
 
 // revoke is a third party that forces the release of a hold.
 func revoke(r *run, random *rand.Rand) bool {
+	if !r.gate.TryRLock() {
+		return false
+	}
+	defer r.gate.RUnlock()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	b := r.Service.Open(r.Service.URL)

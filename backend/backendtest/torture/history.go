@@ -97,7 +97,7 @@ func (s state) step(in input) (bool, state) {
 // lock program, or ever after if that did not end well.
 func (r *run) history(events []resource.Event) []porcupine.Operation {
 	all := visits(events)
-	ranks := fencingOrder(all)
+	ranks := r.fencingOrder(all)
 	var ops []porcupine.Operation
 	for id, v := range all {
 		h := r.holds[id]
@@ -119,11 +119,16 @@ func (r *run) history(events []resource.Event) []porcupine.Operation {
 }
 
 // fencingOrder numbers the visits in the order of their fencing tokens.
-func fencingOrder(all map[string]*visit) map[string]int {
+func (r *run) fencingOrder(all map[string]*visit) map[string]int {
 	ranks := map[string]int{}
 	ordered := slices.SortedFunc(maps.Keys(all), func(a, b string) int { return cmp.Compare(all[a].Fence, all[b].Fence) })
-	for i, id := range ordered {
-		ranks[id] = i
+	next := 0
+	for _, id := range ordered {
+		ranks[id] = -1
+		if all[id].Mode.Kind == backend.Exclusive || !r.Service.UnorderedShared {
+			ranks[id] = next
+			next++
+		}
 	}
 	return ranks
 }

@@ -44,5 +44,6 @@ func kubernetesService(t *testing.T) (torture.Service, []torture.Fault) {
 		})
 		return left
 	}
-	return s, slices.Concat(torture.ProcessFaults(), torture.NetworkFaults(), torture.ServerFaults())
+	wiped := torture.WipeFault(func() { server.Do("DELETE", "/apis/coordination.k8s.io/v1/namespaces/jobs/leases", nil) })
+	return s, append(slices.Concat(torture.ProcessFaults(), torture.NetworkFaults(), torture.ServerFaults()), wiped)
 }

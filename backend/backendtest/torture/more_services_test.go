@@ -3,11 +3,15 @@ package torture_test
 import (
 	"errors"
 	"math/rand/v2"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
+
+	goredis "github.com/redis/go-redis/v9"
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/backendtest/consultest"
@@ -28,8 +32,8 @@ type server interface {
 	Addr() string
 }
 
-// behindRelays completes a service whose ways lead through relays to one server.
-func behindRelays(t *testing.T, s torture.Service, server server) (torture.Service, []torture.Fault) {
+// behindRelays completes a service whose ways lead through relays to one server. wipe removes all its locks.
+func behindRelays(t *testing.T, s torture.Service, server server, wipe func() error) (torture.Service, []torture.Fault) {
 	s.Leases, s.Server = true, server
 	for range 3 {
 		l := relay.New(t, server.Addr())
@@ -39,13 +43,22 @@ func behindRelays(t *testing.T, s torture.Service, server server) (torture.Servi
 	if s.Leftovers == nil {
 		s.Leftovers = func() []string { return sweep(s.Open(s.URL)) }
 	}
-	return s, slices.Concat(torture.ProcessFaults(), torture.NetworkFaults(), torture.ServerFaults())
+	wiped := torture.WipeFault(func() {
+		if err := wipe(); err != nil {
+			t.Errorf("wiping: %v", err)
+		}
+	})
+	return s, append(slices.Concat(torture.ProcessFaults(), torture.NetworkFaults(), torture.ServerFaults()), wiped)
 }
 
 // tairService is a Redis server behind an imitation of Tair's commands.
 func tairService(t *testing.T) (torture.Service, []torture.Fault) {
 	server := tairtest.Start(t, "--appendonly", "yes", "--appendfsync", "always")
-	return behindRelays(t, torture.Service{Name: "tair", URL: "tair://" + server.Addr(), Open: openService, ExclusiveOnly: true}, server)
+	return behindRelays(t, torture.Service{Name: "tair", URL: "tair://" + server.Addr(), Open: openService, ExclusiveOnly: true}, server, func() error {
+		client := goredis.NewClient(&goredis.Options{Addr: server.Addr(), Protocol: 2, DisableIdentity: true})
+		defer client.Close()
+		return client.FlushAll(t.Context()).Err()
+	})
 }
 
 func zooKeeperService(t *testing.T) (torture.Service, []torture.Fault) {
@@ -60,7 +73,10 @@ func zooKeeperService(t *testing.T) (torture.Service, []torture.Fault) {
 		}
 		return append(left, nodes...)
 	}
-	return behindRelays(t, s, server)
+	return behindRelays(t, s, server, func() error {
+		zktest.DeleteTree(t, client, "/x")
+		return nil
+	})
 }
 
 // consulService has sessions as short as the harness wants them.
@@ -82,17 +98,24 @@ func consulService(t *testing.T) (torture.Service, []torture.Fault) {
 		}
 		return append(left, keys...)
 	}
-	return behindRelays(t, s, server)
+	return behindRelays(t, s, server, func() error {
+		_, err := client.KV().DeleteTree("x", nil)
+		return err
+	})
 }
 
 func etcdService(t *testing.T) (torture.Service, []torture.Fault) {
 	server := etcdtest.Start(t)
-	return behindRelays(t, torture.Service{Name: "etcd", URL: server.URL() + "/x", Open: openService}, server)
+	return behindRelays(t, torture.Service{Name: "etcd", URL: server.URL() + "/x", Open: openService}, server, func() error {
+		return server.Ctl("del", "--prefix", "").Run()
+	})
 }
 
 func s3Service(t *testing.T) (torture.Service, []torture.Fault) {
 	server := s3test.Start(t)
-	return behindRelays(t, torture.Service{Name: "s3", URL: server.URL("x"), Open: openService}, server)
+	return behindRelays(t, torture.Service{Name: "s3", URL: server.URL("x"), Open: openService}, server, func() error {
+		return os.Rename(server.File("x"), filepath.Join(t.TempDir(), "wiped"))
+	})
 }
 
 // etcdClusterService has three servers. One after another is killed, or hangs for a while.
@@ -127,19 +150,27 @@ func mysqlService(mode string) func(*testing.T) (torture.Service, []torture.Faul
 		server := mysqltest.Start(t)
 		server.Database("torture")
 		name := "mysql-" + mode
-		return behindRelays(t, torture.Service{Name: name, URL: server.URL("torture") + "?mode=" + mode, Open: openService}, server)
+		return behindRelays(t, torture.Service{Name: name, URL: server.URL("torture") + "?mode=" + mode, Open: openService}, server, func() error {
+			server.Do("DROP TABLE torture.dlock_lock")
+			return nil
+		})
 	}
 }
 
 func postgresService(t *testing.T) (torture.Service, []torture.Fault) {
 	server := postgrestest.Start(t)
-	return behindRelays(t, torture.Service{Name: "postgres", URL: server.URL("d"), Open: openService}, server)
+	return behindRelays(t, torture.Service{Name: "postgres", URL: server.URL("d"), Open: openService}, server, dropTable(server))
+}
+
+func dropTable(server *postgrestest.Server) func() error {
+	return func() error { return server.Try("DROP TABLE dlock_lock") }
 }
 
 // pgBouncerService is the same through PgBouncer in transaction mode, which suffers the faults.
 func pgBouncerService(t *testing.T) (torture.Service, []torture.Fault) {
-	bouncer := postgrestest.Start(t).Bouncer(t)
-	return behindRelays(t, torture.Service{Name: "pgbouncer", URL: bouncer.URL("d"), Open: openService}, bouncer)
+	server := postgrestest.Start(t)
+	bouncer := server.Bouncer(t)
+	return behindRelays(t, torture.Service{Name: "pgbouncer", URL: bouncer.URL("d"), Open: openService}, bouncer, dropTable(server))
 }
 
 // openService opens a service as dlock does.

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -50,13 +51,37 @@ func Main(m *testing.M) int {
 // process is a lock program that runs a section.
 type process struct {
 	*exec.Cmd
-	id      string
 	flavour string
 	struck  sync.Mutex // held while a fault befalls it or its guard
+	hold    *hold
+	said    output
 }
 
+// output is the standard error of a process. It can be read while the process runs.
+type output struct {
+	mu   sync.Mutex
+	text bytes.Buffer
+}
+
+func (o *output) Write(text []byte) (int, error) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.text.Write(text)
+}
+
+func (o *output) String() string {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.text.String()
+}
+
+// runs reports whether the PID of the process is still its own.
+func (p *process) runs() bool { return p.Process != nil && p.Process.Signal(syscall.Signal(0)) == nil }
+
 // family reports whether the section has processes that outlive its first one.
-func (p *process) family() bool { return p.flavour == "child" || p.flavour == "setsid" }
+func (p *process) family() bool {
+	return p.flavour == "child" || p.flavour == "setsid" || p.flavour == "cleared"
+}
 
 // processes is a contender that starts one lock program after the other.
 func (r *run) processes(contender int) {
@@ -71,35 +96,42 @@ func (r *run) processes(contender int) {
 			c.Flavour = []string{"child", "setsid"}[random.IntN(2)]
 		}
 		way := r.Service.Ways[contender%len(r.Service.Ways)]
-		r.process(contender, r.Locker(way, c), c)
+		p := r.startProcess(contender, r.Locker(way, c), c)
+		r.add(p)
+		r.awaitProcess(p)
+		r.remove(p)
 		r.gate.RUnlock()
 	}
 }
 
-// process runs one lock program to its end.
-func (r *run) process(contender int, args []string, c *Choice) {
+// startProcess starts one lock program.
+func (r *run) startProcess(contender int, args []string, c *Choice) *process {
 	id := uuid.NewString()
 	args = append(args, r.section, string(r.resource), string(c.Mode.Kind), strconv.Itoa(c.Mode.N),
 		strconv.FormatInt(c.Work.Milliseconds(), 10), c.Flavour)
-	p := &process{Cmd: exec.Command(args[0], args[1:]...), id: id, flavour: c.Flavour}
-	var said bytes.Buffer
+	p := &process{Cmd: exec.Command(args[0], args[1:]...), flavour: c.Flavour}
 	p.Env = append(os.Environ(), "TORTURE_ID="+id)
-	p.Stderr = &said
+	p.Stderr = &p.said
 	p.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	p.WaitDelay = 10 * time.Second // a section that lives on has stderr
-	h := r.begin(id, contender)
+	p.hold = r.begin(id, contender)
 	if err := p.Start(); err != nil {
 		r.t.Error(err)
+	}
+	return p
+}
+
+// awaitProcess waits for the end of a lock program, and judges it.
+func (r *run) awaitProcess(p *process) {
+	if p.Process == nil {
 		return
 	}
-	r.add(p)
 	err := p.Wait()
-	r.remove(p)
-	h.how = fmt.Sprintf("dlock %d: %s: %v; %s", p.Process.Pid, strings.Join(args, " "), err, said.String())
-	r.finish(h, err == nil)
+	p.hold.how = fmt.Sprintf("dlock %d: %s: %v; %s", p.Process.Pid, strings.Join(p.Args, " "), err, p.said.String())
+	r.finish(p.hold, err == nil)
 	r.tally.processes.Add(1)
-	if why := r.wrong(err, said.String()); why != "" {
-		r.t.Errorf("%s: %s\n%s", strings.Join(args, " "), why, said.String())
+	if why := r.wrong(err, p.said.String()); why != "" {
+		r.t.Errorf("%s: %s\n%s", strings.Join(p.Args, " "), why, p.said.String())
 	}
 }
 
@@ -140,7 +172,9 @@ func (r *run) alive() []*process {
 	defer r.mu.Unlock()
 	var list []*process
 	for p := range r.live {
-		list = append(list, p)
+		if p.runs() {
+			list = append(list, p)
+		}
 	}
 	return list
 }
@@ -195,7 +229,7 @@ func (s *Service) anyMode(random interface{ IntN(int) int }) backend.Mode {
 }
 
 // Dlock returns command lines of dlock for Config.Locker: with a TTL, a
-// patience, a least hold, or an outer run, by chance.
+// patience, a period, an outer run, a job without an environment, or as a script that locks itself, by chance.
 func Dlock() func(way string, c *Choice) []string {
 	program := Program("dlock")
 	return func(way string, c *Choice) []string {
@@ -217,9 +251,24 @@ func Dlock() func(way string, c *Choice) []string {
 			}
 		case 3, 4:
 			return append([]string{program, "-q", "-b", way, "run", "--ttl", shortTTL.String(), fmt.Sprint("outer", c.Random.Uint32())}, append(args, lockName)...)
+		case 5, 6, 7:
+			c.Flavour = "cleared"
+			c.prolong()
+		case 8, 9, 10:
+			c.Flavour = "plain" // nothing keeps the lock after the normal end of a script
+			c.prolong()
+			args[slices.Index(args, "run")] = "acquire"
+			return selfLocking(append(args, "-w", "60s"))
 		default:
 			args = append(args, "-w", "60s")
 		}
 		return append(args, lockName)
+	}
+}
+
+// prolong makes some sections long enough for a fault that aims at them, and for the next holder to meet them.
+func (c *Choice) prolong() {
+	if c.Random.IntN(4) == 0 {
+		c.Work = between(c.Random, 100*time.Millisecond, shortTTL*3/2)
 	}
 }

@@ -33,7 +33,7 @@ const leftoverLimit = 12 * time.Second
 // redlockService is five servers. Half of the contenders reach three of them, a majority,
 // through relays.
 func redlockService(t *testing.T) (torture.Service, []torture.Fault) {
-	s := torture.Service{Name: "redlock", Open: openService, Leases: true, ExclusiveOnly: true}
+	s := torture.Service{Name: "redlock", Open: openService, Leases: true, UnorderedShared: true}
 	var servers []*redistest.Server
 	var straight, relayed []string
 	for i := range 5 {
@@ -71,5 +71,5 @@ func redlockService(t *testing.T) (torture.Service, []torture.Fault) {
 		}
 	}
 	faults := slices.Concat(torture.ProcessFaults(), torture.NetworkFaults(), torture.ServerFaults(), []torture.Fault{torture.ForgetFault()})
-	return s, faults
+	return s, append(faults, torture.WipeFault(s.Forgetful))
 }

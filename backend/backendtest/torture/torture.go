@@ -42,6 +42,8 @@ type Service struct {
 	// Leftovers lists what is there that ought not to be, once everybody has gone.
 	Leftovers     func() []string
 	ExclusiveOnly bool // the service has no other modes
+	// UnorderedShared means that only the fencing tokens of exclusive holds come in order.
+	UnorderedShared bool
 }
 
 // Server is the process of a service.

@@ -74,6 +74,22 @@ func chosen(t *testing.T, all []entry) (list []entry) {
 	return list
 }
 
+// chosenFaults returns the faults that TORTURE_FAULTS names, with commas between them, and lets them happen every second.
+// Without the variable it returns all.
+func chosenFaults(all []torture.Fault) (list []torture.Fault) {
+	names := os.Getenv("TORTURE_FAULTS")
+	if names == "" {
+		return all
+	}
+	for _, f := range all {
+		if slices.Contains(strings.Split(names, ","), f.Name) {
+			f.Every = time.Second
+			list = append(list, f)
+		}
+	}
+	return list
+}
+
 // TestTorture runs the harness over all services, or only over TORTURE_BACKEND. TORTURE_DURATION is the time for all of them
 // together, 25 s by default. The same TORTURE_SEED makes the same choices.
 func TestTorture(t *testing.T) {
@@ -96,7 +112,7 @@ func TestTorture(t *testing.T) {
 			service, faults := s.start(t)
 			report := torture.Run(t, torture.Config{
 				Service: service, Seed: seed, Duration: duration,
-				Processes: 6, Clients: 24, Locker: torture.Dlock(), Faults: faults, Patience: 90 * time.Second,
+				Processes: 6, Clients: 24, Locker: torture.Dlock(), Faults: chosenFaults(faults), Patience: 90 * time.Second,
 			})
 			table = append(table, report.Row())
 			t.Log(report.Details())
@@ -116,7 +132,7 @@ func judge(t *testing.T, r torture.Report, d time.Duration) {
 		t.Logf("timeline:\n%s", r.Timeline)
 	}
 	holds, kinds := 50, 8
-	if d < 30*time.Second { // a slice, maybe on a slow machine
+	if d < 30*time.Second || os.Getenv("TORTURE_FAULTS") != "" { // a slice, maybe on a slow machine
 		holds, kinds = 1, 1
 	}
 	if r.Holds < holds || len(r.Faults) < kinds {
@@ -168,7 +184,7 @@ func redisService(t *testing.T) (torture.Service, []torture.Fault) {
 			t.Error(err)
 		}
 	}
-	return s, slices.Concat(torture.ProcessFaults(), torture.NetworkFaults(), torture.ServerFaults(), []torture.Fault{torture.ForgetFault()})
+	return s, slices.Concat(torture.ProcessFaults(), torture.NetworkFaults(), torture.ServerFaults(), []torture.Fault{torture.ForgetFault(), torture.WipeFault(s.Forgetful)})
 }
 
 // steppedService is a server whose clock is stepped. It keeps its data, since fences of

@@ -9,7 +9,8 @@
 // writes to it for about MS milliseconds, and leaves. The flavour says who else of
 // its processes is inside: nobody (plain), a child that outlasts it a little (child),
 // a child in a session of its own (setsid), or nobody, but only SIGKILL ends it, and slowly (big),
-// or it does not end at once when asked to (stubborn).
+// or it does not end at once when asked to (stubborn). With "cleared", it leaves the work to a child with
+// an empty environment and its own process group.
 package main
 
 import (
@@ -81,9 +82,14 @@ func work(v *resource.Visit, d time.Duration, flavour string) error {
 			signal.Ignore(syscall.SIGINT, syscall.SIGTERM)
 		}
 		var err error
-		if child, err = companion(v, d+20*time.Millisecond, flavour == "setsid"); err != nil {
+		if child, err = companion(v, d+20*time.Millisecond, flavour); err != nil {
 			return err
 		}
+	case "cleared":
+		if _, err := companion(v, d, flavour); err != nil {
+			return err
+		}
+		d = 0
 	case "big":
 		signal.Ignore(syscall.SIGTERM)
 		if _, err := unix.Mmap(-1, 0, bigMemory, unix.PROT_READ|unix.PROT_WRITE,
@@ -115,9 +121,12 @@ func work(v *resource.Visit, d time.Duration, flavour string) error {
 }
 
 // companion starts a process that is inside as long as it lives.
-func companion(v *resource.Visit, d time.Duration, setsid bool) (*exec.Cmd, error) {
+func companion(v *resource.Visit, d time.Duration, flavour string) (*exec.Cmd, error) {
 	c := exec.Command(os.Args[0], "linger", strconv.FormatInt(d.Milliseconds(), 10))
 	c.ExtraFiles = v.Files()
-	c.SysProcAttr = &syscall.SysProcAttr{Setsid: setsid}
+	c.SysProcAttr = &syscall.SysProcAttr{Setsid: flavour == "setsid"}
+	if flavour == "cleared" {
+		c.Env, c.SysProcAttr.Setpgid = []string{}, true
+	}
 	return c, c.Start()
 }

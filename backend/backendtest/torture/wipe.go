@@ -1,0 +1,71 @@
+package torture
+
+import (
+	"math/rand/v2"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/dlock/dlock/backend"
+)
+
+// WipeFault calls wipe, which removes all data of the service, while one dlock holds the lock and two wait. All other
+// contenders pause, since a newcomer cannot always tell a wiped service from a new one.
+func WipeFault(wipe func()) Fault {
+	return Fault{"wipe under waiters", 25 * time.Second, func(r *run, _ *rand.Rand) bool {
+		r.gate.Lock()
+		defer r.gate.Unlock()
+		r.server.Lock()
+		defer r.server.Unlock()
+		var staged sync.WaitGroup
+		defer staged.Wait()
+
+		before := r.resource.Owner()
+		holder := r.stage(&staged, time.Minute)
+		defer holder.terminate()
+		if !holder.runsUntil(func() bool { return r.resource.Owner() != before }) {
+			return false
+		}
+		for range 2 {
+			waiter := r.stage(&staged, 10*time.Millisecond)
+			if !holder.runsUntil(func() bool { return strings.Contains(waiter.said.String(), "waiting") }) {
+				return false
+			}
+		}
+		wipe()
+		wiped := time.Now() // a lock that belongs to a connection may survive the wipe
+		holder.runsUntil(func() bool { return time.Since(wiped) > longest })
+		return true
+	}}
+}
+
+// stage starts an exclusive run that no other fault hits.
+func (r *run) stage(staged *sync.WaitGroup, work time.Duration) *process {
+	args := []string{Program("dlock"), "-v", "-b", r.Service.URL, "run", "--ttl", longTTL.String(), "-w", "60s", lockName}
+	p := r.startProcess(r.Processes+r.Clients, args, &Choice{Mode: backend.Mode{Kind: backend.Exclusive}, Work: work, Flavour: "stubborn"})
+	staged.Go(func() {
+		if r.awaitProcess(p); p.ProcessState.ExitCode() == exitBusy {
+			r.tally.stranded.Add(1)
+		}
+	})
+	return p
+}
+
+const exitBusy = 75
+
+// runsUntil waits for a condition. It returns false if the process ends first.
+func (p *process) runsUntil(condition func() bool) bool {
+	for ; p.runs(); time.Sleep(10 * time.Millisecond) {
+		if condition() {
+			return true
+		}
+	}
+	return false
+}
+
+func (p *process) terminate() {
+	if p.runs() {
+		_ = p.Process.Signal(syscall.SIGTERM)
+	}
+}
