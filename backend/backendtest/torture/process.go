@@ -26,8 +26,14 @@ func now() int64 { return int64(boottime.Now()) }
 // programs is the directory of the programs that Main has built.
 var programs string
 
-// Program returns the path of a program of the harness, or of dlock itself ("dlock").
-func Program(name string) string { return filepath.Join(programs, name) }
+// Program returns the path of a program of the harness, or of dlock itself ("dlock"). TORTURE_DLOCK may name another dlock,
+// to see whether a new fault shows a flaw of an earlier release.
+func Program(name string) string {
+	if other := os.Getenv("TORTURE_DLOCK"); name == "dlock" && other != "" {
+		return other
+	}
+	return filepath.Join(programs, name)
+}
 
 // Main builds the programs and runs the tests. A package with tests of this kind calls it
 // from TestMain.
