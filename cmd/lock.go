@@ -140,7 +140,9 @@ func selfDeadlock(req backend.Request, h backend.Holder) error {
 	if h.Owner.Kind == backend.Detached {
 		e.msg = fmt.Sprintf("you already hold this lock (%v): a dlock run --token has started this process", h.Mode)
 	}
-	if req.Detached {
+	if h.Token == "" { // of --path or dlock flock
+		e.hint = "leave out the inner dlock, or lock another file"
+	} else if req.Detached {
 		e.hint = "use another lock name"
 	} else if !h.Mode.Covers(req.Mode) {
 		e.hint = fmt.Sprintf("take the outer lock as %v, or use another lock name", req.Mode)

@@ -129,7 +129,7 @@ func (a *app) openForRun(o *runOptions) (backend.Backend, error) {
 	if err != nil {
 		return nil, err
 	}
-	o.name, a.path = p.Name(), o.path
+	o.name, a.path, a.settings.namespace = p.Name(), o.path, ""
 	return p, nil
 }
 
