@@ -87,6 +87,3 @@ func takeInTurn(ctx context.Context, waiters []*waiter, locks []*held.Lock) erro
 	}
 	return nil
 }
-
-// Undo releases a lock under which no command ran.
-func Undo(hold backend.Hold) error { return held.Undo(hold) }

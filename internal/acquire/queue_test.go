@@ -51,7 +51,7 @@ func TestMaxWaitersNeedsEvidence(t *testing.T) {
 	}
 }
 
-// revocations is a service that records whom it revokes.
+// revocations is a service that records the revoked tokens.
 type revocations struct {
 	backend.Backend
 	tokens []string

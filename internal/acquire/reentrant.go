@@ -13,7 +13,6 @@ import (
 	"github.com/dlock/dlock/internal/owner"
 )
 
-
 // Reuse returns the lock if a dlock that started this process keeps it, and nil otherwise. The error is a
 // *ParentError if it is held in a mode that allows less than the request asks for.
 func Reuse(ctx context.Context, b backend.Backend, req backend.Request) (backend.Hold, error) {

@@ -15,7 +15,6 @@ import (
 	"github.com/dlock/dlock/internal/owner"
 )
 
-
 // stepCheck is the longest time between two renewals of dlock run --token. The TTL of dlock acquire is often long, and
 // dlock release frees such a lock without waiting for a command.
 const stepCheck = 3 * time.Second
