@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/record"
 	"github.com/dlock/dlock/internal/boottime"
@@ -123,6 +125,9 @@ func (l *lock) storeLegacy(s *stored) (ours []record.Holder, err error) {
 		}
 	case next.Version == legacyClosed && was != legacyClosed:
 		err = l.write(legacyRecordName, []byte(legacyBarrier))
+		if errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) {
+			err = nil // a lock that was used before must work on a full disk, since its job may be the cleanup
+		}
 	case next.Version == legacyOpen && was == legacyClosed:
 		err = l.state.remove(legacyRecordName)
 	}

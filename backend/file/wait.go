@@ -36,6 +36,11 @@ func (a *acquisition) Wait(ctx context.Context) (err error) {
 	return err
 }
 
+const (
+	firstLook  = 100 * time.Millisecond // keeps quick hand-overs free of extra work
+	rarestLook = 10 * time.Second
+)
+
 // waitInQueue waits for the queue file. The kernel does not report that the first waiter is suspended, so another
 // goroutine looks now and then. If that ends the wait, there is neither an error nor a queue file.
 func (a *acquisition) waitInQueue(ctx context.Context) error {
@@ -48,8 +53,8 @@ func (a *acquisition) waitInQueue(ctx context.Context) error {
 	var watcher sync.WaitGroup
 	watcher.Go(func() {
 		defer cancel()
-		// The first pause keeps quick hand-overs free of this work. In a long queue, most waiters look rarely.
-		for pause := 100 * time.Millisecond; contend.Sleep(ctx, pause) == nil; pause = time.Second + time.Duration(min(a.ahead, 90))*100*time.Millisecond {
+		every := min(time.Second+time.Duration(a.ahead)*firstLook, rarestLook) // in a long queue, most waiters look rarely
+		for pause := firstLook; contend.Sleep(ctx, pause) == nil; pause = every {
 			if a.checkDirectories() != nil || !stillNamed(d, name, queue) || a.passStalled(ctx) {
 				return
 			}
