@@ -168,7 +168,7 @@ func scripts(t *testing.T, dir string) []string {
 }
 
 // needsQueue matches scripts that need an ordered queue.
-var needsQueue = regexp.MustCompile(`--max-waiters|ahead|\bwaiters\b`)
+var needsQueue = regexp.MustCompile(`--max-waiters|ahead`)
 
 // otherModes matches scripts that need shared locks, slots or an ordered queue.
 var otherModes = regexp.MustCompile(`-s |--shared|--slots|--max-waiters|ahead`)

@@ -65,7 +65,7 @@ type take struct {
 // vote is the answer of one server to a take.
 type vote struct {
 	state          // before the take
-	witness string // "stored" or "lost", if the lock is busy
+	witness string // "stored", "lost" or empty
 	slot    int
 	drawn   uint64 // the least fencing token for a shared or slots holder
 }

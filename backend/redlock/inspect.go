@@ -125,7 +125,7 @@ func (b *Backend) status(name, key string, views []answer[redis.Reply]) backend.
 	var periods []period
 	for _, r := range replies {
 		one := parseState(r.List(1))
-		states, periods, s.Fence = append(states, one), append(periods, parsePeriod(r.List(2))), max(s.Fence, one.fence)
+		states, periods = append(states, one), append(periods, parsePeriod(r.List(2)))
 		if one.size > rediscommon.MaxToken {
 			s.Problems = []string{rediscommon.LargeValue(key)}
 		}
@@ -134,7 +134,7 @@ func (b *Backend) status(name, key string, views []answer[redis.Reply]) backend.
 	if s.Holders = holdersOf(b.holders(states)); len(s.Holders) > 0 {
 		running = s.Holders[0].Token
 	}
-	s.Last = lastRun(states, running)
+	s.Fence, s.Last = b.lastFence(states), lastRun(states, running)
 	if p := latestPeriod(periods); p.Text != nil {
 		s.Period = &p
 	}
@@ -145,4 +145,15 @@ func (b *Backend) status(name, key string, views []answer[redis.Reply]) backend.
 func (b *Backend) holders(states []state) []lease {
 	silent := len(b.servers) - len(states)
 	return elected(states, b.majority()-silent)
+}
+
+// lastFence returns the last fencing token that a holder got. In format 1, a minority may have counted further.
+func (b *Backend) lastFence(states []state) uint64 {
+	var fences []uint64
+	for _, s := range states {
+		fences = append(fences, s.fence)
+	}
+	slices.Sort(fences)
+	reached := fences[len(b.servers)-b.majority()] // by a majority, if the silent servers belong to it
+	return max(reached, latest(states).Fence)
 }

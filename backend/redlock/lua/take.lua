@@ -68,15 +68,15 @@ function operations.take(s, request, owner)
     s = load(1)
   end
   local before, admitted, slot = view(s), admits(s, r)
-  if not admitted then
-    local stored = r.waits and not redis.pcall('set', WITNESS, digits(math.max(witness, r.attempt)), 'px', WITNESS_TTL).err
-    return { 'busy', before, stored and 'stored' or '' }
-  end
+  -- A server with a vacant slot still knows the holders of the others.
+  local sees_holders = not admitted or slot and s.grouped
+  local stored = r.waits and sees_holders and not redis.pcall('set', WITNESS, digits(math.max(witness, r.attempt)), 'px', WITNESS_TTL).err
+  if not admitted then return { 'busy', before, stored and 'stored' or '' } end
   clean(s)
   if r.mode == 'exclusive' then
     take_exclusive(s, r)
     return { 'done', before }
   end
   take_grouped(s, r, slot)
-  return { 'done', before, '', slot or 0, draw(s, r) }
+  return { 'done', before, stored and 'stored' or '', slot or 0, draw(s, r) }
 end
