@@ -2,6 +2,7 @@ package mysql
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/dlock/dlock/backend"
@@ -58,9 +59,12 @@ func TestConformance(t *testing.T) {
 // standing counts the waiters whose statements wait on the server.
 func (b *Backend) standing(t testing.TB, lock string) (n int) {
 	err := b.with(t.Context(), func(s *session) error {
-		rows, err := s.query(t.Context(), "SELECT ID FROM information_schema.PROCESSLIST WHERE STATE IN ('User lock', 'User sleep') AND INFO LIKE ?",
-			"SELECT /* "+noteMark+b.lockID(lock).queueLock+"%")
-		n = len(rows)
+		list, err := s.processes(t.Context(), "STATE LIKE ?", "User %")
+		for _, p := range list {
+			if strings.HasPrefix(p.state, "User ") && strings.HasPrefix(p.statement, "SELECT /* "+noteMark+b.lockID(lock).queueLock) {
+				n++
+			}
+		}
 		return err
 	})
 	if err != nil {

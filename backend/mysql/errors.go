@@ -25,6 +25,7 @@ const (
 	lockWait      = 1205
 	interrupted   = 1317
 	wouldWait     = 3572
+	cannotConvert = 3854
 )
 
 // Messages that have several causes. Each contains the address of the server.

@@ -65,6 +65,7 @@ func (h *hold) Renew(ctx context.Context) (backend.Lease, error) {
 		}
 	}
 	sent, left := h.b.clock(), time.Duration(0)
+	stop := s.interruptIfBlocked(ctx)
 	err = s.change(ctx, h.lock, func(st *state) error {
 		renewed, err := st.Renew(st.now, h.holder.Token, h.holder.TTL)
 		if err != nil {
@@ -75,9 +76,12 @@ func (h *hold) Renew(ctx context.Context) (backend.Lease, error) {
 		st.find(h.holder.Token).TTL = max(renewed.TTL, left)
 		return nil
 	}, namedLocks...)
-	if rowIsLocked(err) {
+	switch blocked := stop(); {
+	case blocked && err != nil:
+		h.blocked = h.b.tableIsLocked(err)
+	case rowIsLocked(err):
 		h.blocked = h.b.explainLock(ctx, err)
-	} else if ctx.Err() == nil { // the last try has too little time to learn the cause
+	case ctx.Err() == nil: // the last try has too little time to learn the cause
 		h.blocked = nil
 	}
 	if err != nil {

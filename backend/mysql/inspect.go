@@ -52,10 +52,8 @@ func (in *inspection) read(ctx context.Context, names []string) error {
 		return err
 	}
 	for _, w := range waiting {
-		if w.NS == namespace {
-			lock := in.lock(w.Name)
-			lock.Waiters = append(lock.Waiters, backend.Waiter{Owner: w.Owner, Mode: w.Mode, Waiting: w.now.Sub(w.Since), Alive: true})
-		}
+		lock := in.lock(w.Name)
+		lock.Waiters = append(lock.Waiters, backend.Waiter{Owner: w.Owner, Mode: w.Mode, Waiting: w.now.Sub(w.Since), Alive: true})
 	}
 	add := func(rows []values) error { return in.addLocks(ctx, rows) }
 	err = s.scan(ctx, columns("last_run"), namespace, names, add)

@@ -21,8 +21,8 @@ func (s *session) kill(ctx context.Context, id uint64) error {
 		return err
 	}
 	for {
-		v, err := s.one(ctx, "SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE ID = ?", id)
-		if err != nil || v.number(0) == 0 {
+		p, err := s.process(ctx, id)
+		if p == nil {
 			return err
 		}
 		if err := contend.Sleep(ctx, 2*time.Millisecond); err != nil {

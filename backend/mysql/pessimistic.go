@@ -113,7 +113,7 @@ func (t *transaction) keep(ctx context.Context) {
 func (t *transaction) ping(left time.Duration) error {
 	ctx, cancel := context.WithTimeout(context.Background(), left)
 	defer cancel()
-	v, err := t.s.one(ctx, "SELECT CONNECTION_ID(), (SELECT token FROM "+table+byKey+"), (SELECT holders FROM "+table+byKey+")",
+	v, err := t.s.one(ctx, "SELECT CONNECTION_ID(), (SELECT token FROM "+table+byKey+"), (SELECT holders FROM "+table+byKey+"), "+writable,
 		t.lock.ns, t.lock.name, revokedNS, t.holder.Token)
 	if err == nil {
 		err = t.s.identify(v.unsigned(0))
@@ -131,6 +131,8 @@ func (t *transaction) ping(left time.Duration) error {
 		return err
 	case !v.null(2):
 		return backend.RevokedBy(v.text(2))
+	case v.number(3) != 1: // the new primary does not see this connection
+		return t.b.isReplica()
 	}
 	return nil
 }

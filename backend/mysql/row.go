@@ -211,7 +211,7 @@ func (s *session) change(ctx context.Context, id lockID, edit func(*state) error
 		if err == nil {
 			written, err = s.write(ctx, id, st)
 		}
-		if written || err != nil && !collided(err) {
+		if written || err != nil && (!collided(err) || s.blocked.Load()) {
 			return err
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"github.com/dlock/dlock/backend"
@@ -24,6 +25,7 @@ type session struct {
 	hasQueueLock bool             // its request is the first in the queue
 	stays        bool             // the server keeps it for longer than idleLimit
 	broken       bool             // its last statement may still run, or it was closed
+	blocked      atomic.Bool      // its statement was interrupted since the table is locked, see interruptIfBlocked
 	opened       boottime.Instant // just before it was opened
 	parkedAt     boottime.Instant
 }

@@ -24,9 +24,48 @@ func (b *Backend) explainLock(ctx context.Context, err error) error {
 	if probe == nil {
 		return err
 	}
+	return b.tableIsLocked(err)
+}
+
+func (b *Backend) tableIsLocked(err error) error {
 	return &backend.ServiceError{Msg: b.opts.address() + ": the table " + table + " is locked, for example by mysqldump or " +
 		"FLUSH TABLES WITH READ LOCK. Keep the locks in a separate database, or use mysqldump --single-transaction, or mode=pessimistic",
 		Kind: backend.ErrUnavailable, Err: err, Unchanged: true}
+}
+
+// blockedAfter is when a statement counts as slow enough to ask why.
+const blockedAfter = 250 * time.Millisecond
+
+// interruptIfBlocked is for a request that cannot wait until the server reports a locked table, which takes a second. It
+// would lose its connection, and never learn the cause. So a second connection interrupts a statement that waits for a
+// table. The returned function ends this, and reports whether it happened.
+func (s *session) interruptIfBlocked(ctx context.Context) (stop func() bool) {
+	if deadline, ok := ctx.Deadline(); !ok || time.Until(deadline) > statementLimit {
+		return func() bool { return false }
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	id, done := s.serverID(), make(chan struct{})
+	timer := time.AfterFunc(blockedAfter, func() {
+		defer close(done)
+		_ = s.b.with(ctx, func(other *session) error { // if this fails, the request runs out of time
+			p, err := other.process(ctx, id)
+			if p != nil && p.waitsForTable() {
+				s.blocked.Store(true)
+				other.wake(ctx, id)
+			}
+			return err
+		})
+	})
+	return func() bool {
+		if cancel(); !timer.Stop() {
+			<-done
+		}
+		return s.blocked.Swap(false)
+	}
+}
+
+func (p process) waitsForTable() bool {
+	return strings.HasPrefix(p.state, "Waiting for table") || p.state == "Waiting for global read lock" || p.state == "Waiting for backup lock"
 }
 
 // A dump or a restore needs the whole table, and would wait for the transaction of mode=pessimistic. Meanwhile it blocks

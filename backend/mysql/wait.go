@@ -145,8 +145,8 @@ func (b *Backend) knows(ctx context.Context, id uint64) (known bool, err error) 
 	ctx, cancel := context.WithTimeout(ctx, statementLimit)
 	defer cancel()
 	err = b.with(ctx, func(s *session) error {
-		v, err := s.one(ctx, "SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE ID = ?", id)
-		known = err == nil && v.number(0) > 0
+		p, err := s.process(ctx, id)
+		known = p != nil
 		return err
 	})
 	return known, err
@@ -193,17 +193,17 @@ type waiter struct {
 	now record.Time // on the server's clock
 }
 
-// waiters returns the connections that wait for a queue lock, or for any if it is empty, in order.
+// waiters returns the connections that wait for a queue lock, or for any of the namespace if it is empty, in order.
 func (s *session) waiters(ctx context.Context, queueLock string) ([]waiter, error) {
-	rows, err := s.query(ctx, "SELECT INFO, "+nowMicro+" FROM information_schema.PROCESSLIST WHERE COMMAND IN ('Query', 'Execute') "+
-		"AND DB = DATABASE() AND ID <> CONNECTION_ID() AND INFO LIKE ?", "SELECT /* "+noteMark+queueLock+"%")
+	const start = "SELECT /* " + noteMark
+	processes, err := s.processes(ctx, "COMMAND IN ('Query', 'Execute') AND INFO LIKE ?", start+queueLock+"%")
 	if err != nil {
 		return nil, err
 	}
 	var list []waiter
-	for _, v := range rows {
-		if n, ok := parseNote(v.text(0)); ok {
-			list = append(list, waiter{n, record.Time(v.number(1))})
+	for _, p := range processes {
+		if n, ok := parseNote(p.statement); ok && strings.HasPrefix(p.statement, start+cmp.Or(queueLock, s.b.lockID(n.Name).queueLock)) {
+			list = append(list, waiter{n, p.now})
 		}
 	}
 	slices.SortStableFunc(list, func(a, b waiter) int { return cmp.Compare(a.Since, b.Since) })

@@ -1,0 +1,151 @@
+package mysql
+
+import (
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/backend/backendtest"
+	"github.com/dlock/dlock/backend/backendtest/daemon"
+	"github.com/dlock/dlock/backend/backendtest/mysqltest"
+	"github.com/dlock/dlock/internal/limited"
+)
+
+// writeFile writes a file into dir, and returns its path.
+func writeFile(t *testing.T, dir, name, text string) string {
+	t.Helper()
+	path := filepath.Join(dir, name)
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+// ask returns the last column of a query with one row, as the connection for a URL sees it.
+func ask(t *testing.T, address, query string) (answer string, err error) {
+	t.Helper()
+	err = use(t, address).with(t.Context(), func(s *session) error {
+		v, err := s.one(t.Context(), query)
+		if err == nil {
+			answer = v.text(len(v) - 1)
+		}
+		return err
+	})
+	return answer, err
+}
+
+// TestVersionsOptionFiles gives the same files to dlock and to the mysql client.
+func TestVersionsOptionFiles(t *testing.T) {
+	t.Parallel()
+	client := daemon.Find(t, "mysql", "apt-get install mariadb-client")
+	one, other, dir, included := mysqltest.Start(t), mysqltest.Start(t), t.TempDir(), t.TempDir()
+	for _, server := range []*mysqltest.Server{one, other} {
+		server.Do("CREATE DATABASE e", "CREATE USER ann IDENTIFIED BY 'pw'", `CREATE USER odd IDENTIFIED BY 'a #"\\q;'`, "GRANT ALL ON *.* TO ann, odd")
+	}
+	second := writeFile(t, included, "b.cnf", "[client]\ndatabase=e\n")
+	writeFile(t, included, "a.cnf", fmt.Sprintf("[client]\nport=%d\ndatabase=none\n", other.Port))
+	writeFile(t, included, "c.bak", "[client]\nuser=none\n")
+	base := fmt.Sprintf("[client]\nhost=127.0.0.1\nport=%d\nuser=ann\npassword=pw\ndatabase=d\n", one.Port)
+	const who = "SELECT CONCAT_WS(' ', @@port, CURRENT_USER(), DATABASE())"
+	for _, more := range []string{
+		"", "password = pw # changed in May\n; user=x\n  # user=y", "database=e#comment", "database = 'e' # it's quoted",
+		"user=odd\n" + `password="a #\"\\q;"`, "user=odd\n" + `password='a\s#"\q;'`,
+		"[mysql]\ndatabase=e", "[mysql]\ndatabase=e\n[client]\ndatabase=d", "[mysqld]\nport=1\n[CLIENT] # again\ndatabase=e",
+		"[mysqldump]\nuser=none", "loose_database=e", "!include " + second, "!include " + second + "\ndatabase=d", "!includedir " + included,
+		"host=localhost\nsocket=" + other.Socket(), "socket=" + other.Socket(), "host=localhost\nprotocol=TCP\nsocket=" + other.Socket(),
+	} {
+		text := base + more + "\n"
+		want, err := exec.Command(client, "--defaults-file="+writeFile(t, dir, "my.cnf", text), "-NBe", who).Output()
+		if err != nil {
+			t.Errorf("%q: the client fails: %v", more, err)
+			continue
+		}
+		for _, saved := range []string{text, "\ufeff" + strings.ReplaceAll(text, "\n", "\r\n")} {
+			if got, err := ask(t, "mysql:///?defaults-file="+writeFile(t, dir, "my.cnf", saved), who); got+"\n" != string(want) {
+				t.Errorf("%q: dlock reaches %q (%v), the client %q", more, got, err, want)
+			}
+		}
+	}
+	if _, err := ask(t, "mysql:///?defaults-file="+writeFile(t, dir, "my.cnf", base+"user=odd\n"+`password=a #"\q;`), who); err != nil {
+		t.Errorf("a password that only earlier releases could read: %v", err)
+	}
+}
+
+func TestOptionFileAndURL(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	path := writeFile(t, dir, "my.cnf", "[client]\nhost=other\nport=3307\nsocket=/s\ndatabase=app\n")
+	for host, want := range map[string]backend.Location{
+		"h:3306": {What: "server", Value: "h:3306", Source: "URL"},
+		"h":      {What: "server", Value: "h:3307", Source: "URL, port from " + path},
+		"":       {What: "server", Value: "other:3307", Source: path},
+	} {
+		w := &warnings{}
+		b, err := Open("mysql://"+host+"/locks?charset=utf8&defaults-file="+path, backend.Settings{Alert: w.add})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := b.(backend.Locator).Locate("j"); got[0] != want || got[1].Value != "locks" || w.contain("another lock") != (host == "h") {
+			t.Errorf("%q: %v with warnings %q, want %v", host, got, w.list, want)
+		}
+	}
+	for text, says := range map[string]string{
+		"port=s3cret": "not a number", "ssl-mode=s3cret": "must be DISABLED", "tls-version=s3cret": "TLSv1.2", "!include " + path: "nested",
+		strings.Repeat("#", limited.ConfigFile): "too large",
+	} {
+		_, err := ParseURL("mysql://h/d?defaults-file=" + writeFile(t, dir, "my.cnf", "[client]\n"+text))
+		if !errors.Is(err, backend.ErrInvalid) || !strings.Contains(err.Error(), says) || strings.Contains(err.Error(), "s3cret") {
+			t.Errorf("%.40q: %v, want %q", text, err, says)
+		}
+	}
+}
+
+func TestVersionsTLSModes(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	cert, key, stranger := filepath.Join(dir, "cert"), filepath.Join(dir, "key"), filepath.Join(dir, "stranger")
+	daemon.Certificate(t, stranger, key)
+	daemon.Certificate(t, cert, key)
+	server := mysqltest.Start(t, "--ssl-cert="+cert, "--ssl-key="+key)
+	const plain, encrypted, refused = "", "TLSv1.3", "refused"
+	for _, tt := range []struct{ options, file, want string }{
+		{"", "", encrypted}, {"ssl-mode=DISABLED", "", plain}, {"", "skip-ssl", plain}, {"useSSL=false", "", plain},
+		{"ssl-mode=required", "ssl-mode=DISABLED", encrypted}, {"tls=skip-verify", "tls-version=TLSv1.2", "TLSv1.2"},
+		{"useSSL=true&verifyServerCertificate=false", "", encrypted}, {"useSSL=true&verifyServerCertificate=true", "", refused},
+		{"sslaccept=strict", "", refused}, {"", "ssl-mode=VERIFY_IDENTITY", refused}, {"", "ssl-verify-server-cert", refused},
+		{"ssl-mode=VERIFY_CA&server-name=x&ca=" + cert, "", encrypted}, {"ssl-mode=VERIFY_CA&ca=" + stranger, "", refused},
+		{"ssl-mode=VERIFY_IDENTITY&server-name=x&ca=" + cert, "", refused}, {"ssl-mode=REQUIRED&ssl-ca=" + stranger, "", refused},
+		{"", "ssl-ca=" + cert, encrypted}, {"", "ssl-ca=" + stranger, refused},
+	} {
+		file := writeFile(t, dir, "my.cnf", "[client]\n"+tt.file)
+		got, err := ask(t, server.URL("d")+"?defaults-file="+file+"&"+tt.options, "SHOW SESSION STATUS LIKE 'Ssl_version'")
+		if _, untrusted := errors.AsType[*tls.CertificateVerificationError](err); untrusted {
+			got, err = refused, nil
+		}
+		if got != tt.want || err != nil {
+			t.Errorf("%+v: %q, %v", tt, got, err)
+		}
+	}
+	for _, options := range []string{"ssl-mode=REQUIERD", "ssl-mod=REQUIRED", "allowCleartextPasswords=true"} {
+		if _, err := ParseURL("mysql://h/d?" + options); !errors.Is(err, backend.ErrInvalid) {
+			t.Errorf("%s: %v", options, err)
+		}
+	}
+}
+
+// TestPlainServer checks a server without TLS, also behind a proxy that announces the version of ProxySQL.
+func TestPlainServer(t *testing.T) {
+	t.Parallel()
+	server := mysqltest.Start(t, "--skip-ssl")
+	if _, err := ask(t, server.URL("d")+"?ssl-mode=REQUIRED", "SELECT 1"); err == nil {
+		t.Error("REQUIRED connects without TLS")
+	}
+	m := newPatchingMeter(t, server.Addr(), func(b []byte) { copy(b[5:], proxyVersion) })
+	backendtest.MustRelease(t, backendtest.MustAcquire(t, use(t, through(m.addr(), "")), exclusive("j")))
+}
