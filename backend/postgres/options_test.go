@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -83,9 +84,12 @@ func TestOneConnectionWithoutTLS(t *testing.T) {
 	if n := connections() - before; n != 1 {
 		t.Errorf("%d connections for one client", n)
 	}
+	if _, err := use(t, server.URL("d")+"?sslmode=require").Inspect(t.Context(), "j"); err == nil {
+		t.Error("sslmode=require connects without TLS")
+	}
 }
 
-// TestTLS waits for a notification through TLS.
+// TestTLS connects in each mode, and waits for a notification through TLS.
 func TestTLS(t *testing.T) {
 	t.Parallel()
 	dir, err := os.MkdirTemp("", "dlock")
@@ -94,6 +98,8 @@ func TestTLS(t *testing.T) {
 	}
 	t.Cleanup(func() { os.RemoveAll(dir) })
 	cert, key := filepath.Join(dir, "cert"), filepath.Join(dir, "key")
+	stranger := filepath.Join(dir, "stranger")
+	daemon.Certificate(t, stranger, key)
 	daemon.Certificate(t, cert, key)
 	if os.Geteuid() == 0 { // the server runs as another user
 		if out, err := exec.Command("chown", "-R", "postgres", dir).CombinedOutput(); err != nil {
@@ -101,6 +107,16 @@ func TestTLS(t *testing.T) {
 		}
 	}
 	server := postgrestest.Start(t, "ssl=on", "ssl_cert_file="+cert, "ssl_key_file="+key)
+	misnamed := postgrestest.URL(fmt.Sprint("other:", server.Port), "d") + "?hostaddr=127.0.0.1&"
+	for options, want := range map[string]string{
+		"": "t", "sslmode=disable": "f", "sslmode=allow": "f", "ssl=true&channel_binding=require": "t", "sslrootcert=" + stranger: "f",
+		"sslmode=verify-ca&sslrootcert=" + cert: "t", "sslmode=verify-full&sslrootcert=" + cert: "", "sslmode=require&sslrootcert=" + stranger: "",
+		"sslmode=verify-ca": "", "sslrootcert=system": "", "sslmode=disable&channel_binding=require": "", "require_auth=md5": "",
+	} {
+		if got, err := ask(t, use(t, misnamed+options), "SELECT ssl FROM pg_stat_ssl WHERE pid = pg_backend_pid()"); got != want {
+			t.Errorf("%q: encrypted is %q, want %q: %v", options, got, want, err)
+		}
+	}
 	address := server.URL("d") + "?sslmode=verify-full&sslrootcert=" + cert
 	b := use(t, address)
 	h := backendtest.MustAcquire(t, b, exclusive("j"))

@@ -42,7 +42,9 @@ const neutralSettings = "host=/ port=1 user=none password=none connect_timeout=0
 
 // neutralConfig returns a configuration that owes nothing to the environment. Package pgconn accepts only those of its own
 // parser, which fails if it cannot find PGSERVICE. So it gets an empty service instead.
-var neutralConfig = sync.OnceValues(func() (*pgconn.Config, error) {
+var neutralConfig = sync.OnceValues(parseNeutralConfig)
+
+func parseNeutralConfig() (*pgconn.Config, error) {
 	if os.Getenv("PGSERVICE") == "" {
 		return pgconn.ParseConfig(neutralSettings)
 	}
@@ -58,7 +60,7 @@ var neutralConfig = sync.OnceValues(func() (*pgconn.Config, error) {
 	}
 	defer os.Remove(f.Name())
 	return withEmptyService(f, f.Name())
-})
+}
 
 // withEmptyService writes a service file to w, and lets pgconn read it from path.
 func withEmptyService(w *os.File, path string) (*pgconn.Config, error) {
