@@ -22,13 +22,13 @@ func WipeFault(wipe func()) Fault {
 		defer staged.Wait()
 
 		before := r.resource.Owner()
-		holder := r.stage(&staged, time.Minute)
+		holder := r.stage(&staged, 3*longest, time.Minute) // it notices the wipe later than the waiters
 		defer holder.terminate()
 		if !holder.runsUntil(func() bool { return r.resource.Owner() != before }) {
 			return false
 		}
 		for range 2 {
-			waiter := r.stage(&staged, 10*time.Millisecond)
+			waiter := r.stage(&staged, shortTTL, 10*time.Millisecond)
 			if !holder.runsUntil(func() bool { return strings.Contains(waiter.said.String(), "waiting") }) {
 				return false
 			}
@@ -41,8 +41,8 @@ func WipeFault(wipe func()) Fault {
 }
 
 // stage starts an exclusive run that no other fault hits.
-func (r *run) stage(staged *sync.WaitGroup, work time.Duration) *process {
-	args := []string{Program("dlock"), "-v", "-b", r.Service.URL, "run", "--ttl", longTTL.String(), "-w", "60s", lockName}
+func (r *run) stage(staged *sync.WaitGroup, ttl, work time.Duration) *process {
+	args := []string{Program("dlock"), "-v", "-b", r.Service.URL, "run", "--ttl", ttl.String(), "-w", "60s", lockName}
 	p := r.startProcess(r.Processes+r.Clients, args, &Choice{Mode: backend.Mode{Kind: backend.Exclusive}, Work: work, Flavour: "stubborn"})
 	staged.Go(func() {
 		if r.awaitProcess(p); p.ProcessState.ExitCode() == exitBusy {
