@@ -135,7 +135,7 @@ func (a *app) keep(o *acquireOptions, signals *runner.Signals) error {
 
 // keepLock takes the lock and keeps it until the process of the link has ended.
 func (a *app) keepLock(o *acquireOptions, link *background.Link, signals *runner.Signals) error {
-	guard := runner.StartGuard()
+	guard := a.startGuard(o.name)
 	defer guard.Close()
 	b, err := a.open()
 	if err != nil {

@@ -34,7 +34,8 @@ const (
 type Guard struct {
 	earlierChildren map[int]bool // children that this process had before
 	inherited       inherited
-	stayInSession   bool // the guard process gets a group of its own, but no session
+	stayInSession   bool   // the guard process gets a group of its own, but no session
+	message         string // from SetMessage
 	prepared        chan struct{}
 	prepareErr      error // valid once prepared is closed
 
@@ -81,6 +82,13 @@ func (g *Guard) Await() error {
 	<-g.prepared
 	return g.prepareErr
 }
+
+// MessageTime stands for the time in the line of SetMessage. The guard process writes it as in RFC 3339.
+const MessageTime = "\x00"
+
+// SetMessage sets a line that the guard process writes to standard error if it kills the command after the death of this
+// process. Call it before Start, from the same goroutine.
+func (g *Guard) SetMessage(line string) { g.message = line }
 
 // Close ends the guard process, unless processes of the command are left. Call it after the release of the lock: the end
 // of a process would delay the next holder by half a millisecond.
@@ -216,6 +224,7 @@ func (g *Guard) read(timeout time.Duration) (data []byte, alive bool) {
 func (g *Guard) command(o orders, keepOpen []*os.File) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	o.message = g.message
 	g.orders, g.keepOpen = o, keepOpen
 	if err := g.send(); err != nil {
 		return guardError(err)

@@ -1,9 +1,9 @@
 package runner
 
 import (
-	"fmt"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -114,7 +114,7 @@ func (w *guardProcess) roots() []int {
 // kill sends SIGKILL to the processes of the command, and returns them.
 func (w *guardProcess) kill() []proc.Process {
 	victims := w.stopVictims()
-	if w.orphan && len(victims) > 0 {
+	if w.orphan && len(victims) > 0 && w.orders.message != "" {
 		w.explained.Do(w.explain)
 	}
 	w.killer.kill(victims, w.group, w.orders.end)
@@ -125,7 +125,7 @@ func (w *guardProcess) kill() []proc.Process {
 // explain prints why the command is killed, which the parent can no longer do. A blocked standard error delays it little.
 func (w *guardProcess) explain() {
 	const limit = 20 * time.Millisecond
-	text := fmt.Appendf(nil, "dlock: error: dlock (pid %d) ended unexpectedly, so its guard sends SIGKILL to the command\n", w.orders.parent)
+	text := []byte(strings.Replace(w.orders.message, MessageTime, time.Now().UTC().Format(time.RFC3339Nano), 1))
 	written := make(chan struct{})
 	go func() {
 		defer close(written)

@@ -24,9 +24,11 @@ type orders struct {
 	mark   string
 	tag    proc.Tag
 	known  processList // further processes of the command, which may have neither the mark nor the tag
+
+	message string // see Guard.SetMessage
 }
 
-const ordersFormat = "%d %t %t %d %d %d %d %d %q %d %q"
+const ordersFormat = "%d %t %t %d %d %d %d %d %q %d %q %q"
 
 // processList is a list of processes, as pairs of PID and start.
 type processList string
@@ -57,12 +59,12 @@ func (l processList) processes() (list []proc.Process) {
 func ticks(i boottime.Instant) uint64 { return uint64(i) / uint64(time.Second/100) }
 
 func (o orders) line() []byte {
-	return fmt.Appendf(nil, ordersFormat+"\n", o.parent, o.group, o.tree, o.pid, o.start, o.since, int64(o.kill), int64(o.end), o.mark, o.tag, o.known)
+	return fmt.Appendf(nil, ordersFormat+"\n", o.parent, o.group, o.tree, o.pid, o.start, o.since, int64(o.kill), int64(o.end), o.mark, o.tag, o.known, o.message)
 }
 
 func parseOrders(line string) (orders, error) {
 	var o orders
-	_, err := fmt.Sscanf(line, ordersFormat, &o.parent, &o.group, &o.tree, &o.pid, &o.start, &o.since, &o.kill, &o.end, &o.mark, &o.tag, &o.known)
+	_, err := fmt.Sscanf(line, ordersFormat, &o.parent, &o.group, &o.tree, &o.pid, &o.start, &o.since, &o.kill, &o.end, &o.mark, &o.tag, &o.known, &o.message)
 	return o, err
 }
 

@@ -26,15 +26,12 @@ func TestKilledRunLeavesNoOrphan(t *testing.T) {
 			job := worker(t)
 			r := newRun(t, "", "sh", "-c", "("+start+"sh -c 'echo; exec "+job+"' &) | read up; kill -9 $PPID; sleep 300")
 			prepare(r)
-			path := r.output()
-			r.Stderr = r.Stdout
 			r.launch()
 			r.ended()
 			eventually(t, "the lock", r.lockable)
 			if running(job) || running("sh -c echo; exec "+job) {
 				t.Errorf("%s: still alive when the lock was free", start)
 			}
-			r.says(path, "its guard sends SIGKILL")
 		}
 	})
 }
