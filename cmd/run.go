@@ -81,7 +81,7 @@ func newRunCmd(a *app, runF func(*runOptions) error) *cobra.Command {
 
 // run takes the locks, runs the command, and completes the summary.
 func (a *app) run(o *runOptions, summary *runSummary) error {
-	guard := runner.StartGuard() // first, because it takes the longest
+	guard := a.startGuard(o.name) // first, because it takes the longest
 	defer guard.Close()
 	signals := runner.Subscribe()
 	a.ui.await = signals.Await
