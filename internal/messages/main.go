@@ -19,7 +19,7 @@ import (
 const page = "docs/troubleshooting.md"
 
 // sources are the packages whose messages users see.
-var sources = []string{"cmd", "internal/acquire", "internal/session", "internal/status", "runner", "renew", "backend"}
+var sources = []string{"cmd", "internal", "runner", "renew", "backend"}
 
 var (
 	entry      = regexp.MustCompile("`([^`]+ [^`]+)`")
@@ -28,10 +28,14 @@ var (
 
 	// ignored are messages about the command line, which explain themselves, and those that only a bug can cause.
 	ignored = regexp.MustCompile(strings.Join([]string{
-		`lock name: `, `backend URL: `, `^%q is `, `^[ ,.:]`, `^(use|expected|missing) `, `asks for confirmation`, `nothing was changed`,
+		`lock name: `, `backend URL: `, `^%q is `, `^[ ,.:;]`, `^(use|expected|missing) `, `asks for confirmation`, `nothing was changed`,
 		`the token is empty`, `token %q: expected`, `has no locks of kind`, `^%w:? (mode|a lease of|it was released|no answer|by the outer)`, `the token (holds|waits|was withdrawn)`,
 		`(unexpected reply of|a script answered)`, `lock service unavailable`,
-		`the wait is over`,
+		`the wait is over`, `^--(no-fork|wait) `, `needs exactly one argument`, `(name|path: it) is empty`, `^%w (period:|TTL) `,
+		`cannot (remove locks|remember the runs|wait for the command)`, `without another dlock`,
+		// Parts of other messages, and errors that dlock handles.
+		`^%w (of|by dlock run|before the command|\(it comes from)`, `^(%s is|token file:) %w$`, `^only %s can see`, `^process %d:`,
+		`^(the lock was released|the period has changed|stored by a newer dlock|a run of format 1)$`,
 		`^%w: (the lock|somebody|the (commands|packets|agent))`, `last_log_index`, `srvr`, `the lock has changed`, `refused by dlock`, `(has the named lock|has the lock|key is taken)$`,
 		`(encoding a record|one row)$`, `rows instead of one`, `another program has this lock`, `cannot represent this lock name`, `please report it`, `^(process (1|%d) |invalid process number|the process has ended)`, `Trying again`, `the path of this program is unknown`,
 	}, "|"))
@@ -87,9 +91,9 @@ func allMessages() (found []message) {
 	for _, root := range sources {
 		err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
 			switch d.Name() {
-			case "backendtest":
+			case "backendtest", "generate", "messages":
 				return fs.SkipDir
-			case "remove.go", "bench.go", "doctor.go": // their messages say what to do
+			case "remove.go", "deprecated.go", "bench.go", "doctor.go", "getopt.go", "run_flags.go": // their messages say what to do
 				return nil
 			}
 			if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
