@@ -1,4 +1,4 @@
-// Command generate writes the completion scripts and manual pages of the packages. They are checked in, and a
+// Command generate writes the completion scripts, the manual pages and the reference. They are checked in, and a
 // test compares them with the command line.
 package main
 
@@ -44,7 +44,11 @@ func run() error {
 
 // files returns what is generated, by its path in the tree.
 func files() (map[string][]byte, error) {
-	all := map[string][]byte{}
+	text, err := reference()
+	if err != nil {
+		return nil, err
+	}
+	all := map[string][]byte{referencePage: text}
 	for shell, name := range completions {
 		var out, complaints bytes.Buffer
 		if code := cmd.Main([]string{"completion", shell}, nil, &out, &complaints); code != 0 {

@@ -52,16 +52,21 @@ func verbatim(text string) string { return indented.ReplaceAllString(text, "    
 
 // describeValue makes cobra print --ttl=D instead of --ttl=30s, and the default in the description.
 func describeValue(f *pflag.Flag) {
-	value, usage := pflag.UnquoteUsage(f)
+	value, usage := usageWithDefault(f)
 	if _, done := f.Value.(plain); done || value == "" { // a flag of several pages, or a switch
 		return
 	}
-	switch f.DefValue {
-	case "", "0", "[]":
-	default:
-		usage += " (default " + strings.Trim(f.DefValue, "[]") + ")"
-	}
 	f.Usage, f.DefValue, f.Value = usage, value, plain{f.Value}
+}
+
+// usageWithDefault returns the name of a flag's value, and its description with the default.
+func usageWithDefault(f *pflag.Flag) (value, usage string) {
+	value, usage = pflag.UnquoteUsage(f)
+	switch f.DefValue {
+	case "", "0", "[]", "false":
+		return value, usage
+	}
+	return value, usage + " (default " + strings.Trim(f.DefValue, "[]") + ")"
 }
 
 // plain is a flag value that cobra prints without quotes.

@@ -1,0 +1,70 @@
+package main
+
+import (
+	"io/fs"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/spf13/pflag"
+
+	"github.com/dlock/dlock/backend/services"
+	"github.com/dlock/dlock/cmd"
+)
+
+// TestReferenceIsComplete looks in the reference for each flag, scheme, variable and JSON field of the source code.
+func TestReferenceIsComplete(t *testing.T) {
+	page := readText(t, referencePage)
+	want := func(kind, name, page string) {
+		if !regexp.MustCompile("[`.]" + regexp.QuoteMeta(name) + "[` .:[]").MatchString(page) {
+			t.Errorf("%s lacks the %s %s; edit internal/generate/reference.tmpl, and run: go generate", referencePage, kind, name)
+		}
+	}
+	root := cmd.Root()
+	for _, c := range append(root.Commands(), root) {
+		c.LocalFlags().VisitAll(func(f *pflag.Flag) { want("flag", "--"+f.Name, page) })
+	}
+	for _, name := range services.Names() {
+		want("scheme", name, page)
+	}
+	variable := `(?:Getenv\("|LookupEnv\("|env\(")([A-Z_0-9]+)"|"((?:DLOCK_|AWS_|PG)[A-Z_0-9]*[A-Z0-9])["=]`
+	for name := range inSource(t, variable, "cmd", "internal", "backend", "runner", "lock") {
+		want("variable", name, page)
+	}
+	page += readText(t, "docs/monitoring.md") // the reference links to its tables
+	printed := []string{"cmd", "bench", "internal/status", "internal/doctor", "internal/session", "backend/check.go"}
+	for name := range inSource(t, `json:"(\w+)`, printed...) {
+		want("JSON field", name, page)
+	}
+}
+
+// inSource returns what the groups of a pattern match in the Go files below roots, without those for tests.
+func inSource(t *testing.T, pattern string, roots ...string) map[string]bool {
+	found, expression := map[string]bool{}, regexp.MustCompile(pattern)
+	for _, root := range roots {
+		err := fs.WalkDir(os.DirFS(top), root, func(path string, _ fs.DirEntry, err error) error {
+			if strings.HasSuffix(path, ".go") && !strings.HasSuffix(path, "_test.go") && !strings.Contains(path, "test/") {
+				for _, m := range expression.FindAllStringSubmatch(readText(t, path), -1) {
+					found[strings.Join(m[1:], "")] = true
+				}
+			}
+			return err
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	if len(found) == 0 {
+		t.Fatalf("nothing matches %s", pattern)
+	}
+	return found
+}
+
+func readText(t *testing.T, path string) string {
+	text, err := fs.ReadFile(os.DirFS(top), path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
