@@ -67,10 +67,6 @@ func TestPages(t *testing.T) {
 			}
 			t.Run(fmt.Sprintf("%s %d %s", strings.TrimPrefix(page, "../"), i+1, language), func(t *testing.T) {
 				t.Parallel()
-				if strings.Contains(text, "go run .") {
-					paste(t, "..", t.TempDir(), withoutElsewhere(text))
-					return
-				}
 				dir := standIns(t)
 				switch language {
 				case "console":
@@ -99,9 +95,6 @@ var elsewhere = []struct{ line, why string }{
 	{"go generate", "TestCheckedInFilesAreCurrent does it"},
 	{"go run ./internal/messages", "the workflow does it"},
 	{"go tool -modfile=tools/vale/go.mod", "the workflow does it: it builds for minutes"},
-	{"sudo apt install ./", "TestPackageIsInstalled does it"},
-	{"brew install dlock/tap/dlock", "needs a release"},
-	{"go install github.com/dlock/dlock@latest", "needs a release"},
 }
 
 func withoutElsewhere(text string) string {
@@ -132,6 +125,8 @@ func withServices(t *testing.T, dir, text string) string {
 		{"mysql://dlock@db.example/locks?defaults-file=/etc/dlock/my.cnf", func() string { return mysqlDatabase("mode=table")(t)("", 1) }},
 		{"postgres://dlock@db.example/app", func() string { return postgresDatabase(t)("", 1) }},
 		{"${{ steps.lock.outputs.token }}", func() string { return "${token:=$(dlock acquire --ttl 10m deploy-production)}" }},
+		{"./dlock run", func() string { return "dlock run" }},
+		{"go install .", func() string { return "GOBIN=$PWD go install -C " + sourceDir(t) + " . && ./dlock version" }},
 		{"7379", func() string { return strconv.Itoa(daemon.FreePort(t)) }},
 		{"/var/lock", func() string { return dir }},
 		{"/var/lib/node_exporter", func() string { return dir }},
@@ -143,6 +138,15 @@ func withServices(t *testing.T, dir, text string) string {
 		}
 	}
 	return text
+}
+
+// sourceDir returns the top directory of the clone, quoted for the shell.
+func sourceDir(t *testing.T) string {
+	dir, err := filepath.Abs("..")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return "'" + dir + "'"
 }
 
 // startNightly starts a run for a page that takes its lock away.
