@@ -31,6 +31,11 @@ type (
 		Forgotten bool `json:"forgotten,omitempty"`
 		Version   int  `json:"version"`
 	}
+	// plainRecord has waiters without unknown fields. Their JSON methods would make a long queue several times slower.
+	plainRecord struct {
+		storedRecord
+		Queue []waiterFields `json:"queue,omitempty"`
+	}
 	storedHolder struct {
 		holderFields
 		Version int `json:"version"`
@@ -44,18 +49,37 @@ type (
 // Decode reads the JSON of a record, and keeps unknown fields for Encode. The error for a higher version is a
 // backend.ErrNewerFormat.
 func Decode(text []byte) (Record, error) {
+	var plain plainRecord
+	if decodeKnown(text, &plain) && plain.Version <= FormatVersion {
+		r := plain.record("")
+		for _, w := range plain.Queue {
+			r.Queue = append(r.Queue, Waiter(w))
+		}
+		return r, nil
+	}
 	var s storedRecord
 	rest, err := decode(text, &s, &s.Version, "the record")
 	if err != nil {
 		return Record{}, err
 	}
-	s.unknown, s.created, s.forgotten = rest.top, s.Created, s.Forgotten
-	return s.Record, nil
+	return s.record(rest.top), nil
+}
+
+func (s storedRecord) record(unknown stored.Unknown) Record {
+	s.unknown, s.created, s.forgotten = unknown, s.Created, s.Forgotten
+	return s.Record
 }
 
 // Encode returns the JSON of a record, in ASCII.
 func Encode(r Record) []byte {
-	return ascii(stored.Marshal(storedRecord{r, r.created, r.forgotten, FormatVersion}, r.unknown))
+	plain := plainRecord{storedRecord{r, r.created, r.forgotten, FormatVersion}, make([]waiterFields, len(r.Queue))}
+	for i, w := range r.Queue {
+		if w.unknown != (unknownFields{}) {
+			return ascii(stored.Marshal(plain.storedRecord, r.unknown))
+		}
+		plain.Queue[i] = waiterFields(w)
+	}
+	return ascii(stored.Marshal(plain, r.unknown))
 }
 
 // UnmarshalJSON keeps unknown fields. The error for a higher version is a backend.ErrNewerFormat.
@@ -104,9 +128,7 @@ type unknownFields struct{ top, owner, mode, result stored.Unknown }
 
 // decode decodes text into v, whose field "version" is at version.
 func decode[T any](text []byte, v *T, version *int, what string) (rest unknownFields, err error) {
-	strict := json.NewDecoder(bytes.NewReader(text))
-	strict.DisallowUnknownFields()
-	if strict.Decode(v) == nil && strict.InputOffset() == int64(len(text)) && *version <= FormatVersion {
+	if decodeKnown(text, v) && *version <= FormatVersion {
 		return rest, nil // the usual case needs one pass
 	}
 	var parts struct {
@@ -121,6 +143,13 @@ func decode[T any](text []byte, v *T, version *int, what string) (rest unknownFi
 	rest.mode, _ = stored.Unmarshal(parts.Mode, new(backend.Mode))
 	rest.result, _ = stored.Unmarshal(parts.Result, new(backend.Result))
 	return rest, err
+}
+
+// decodeKnown decodes text into v, and reports whether it is valid and has no unknown fields.
+func decodeKnown(text []byte, v any) bool {
+	strict := json.NewDecoder(bytes.NewReader(text))
+	strict.DisallowUnknownFields()
+	return strict.Decode(v) == nil && strict.InputOffset() == int64(len(text))
 }
 
 // marshal returns the JSON of v with the unknown fields.

@@ -33,7 +33,7 @@ type Credentials[T any] struct {
 	running chan struct{} // closed when Fetch has returned, or nil
 }
 
-// Get returns the credentials. It waits for Fetch only if there are no valid ones. If Fetch fails, the old ones stay,
+// Get returns the credentials. It waits for Fetch only without valid ones. If Fetch fails, the old ones stay,
 // and the service decides whether they still count.
 func (c *Credentials[T]) Get(ctx context.Context) (value T, err error) {
 	if done := c.refresh(); done != nil {
