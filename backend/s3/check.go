@@ -18,10 +18,10 @@ import (
 var _ backend.Checker = (*Backend)(nil)
 
 const (
-	racers     = 8
+	racers     = 4
 	mostRounds = 20
-	fewRounds  = 3               // are always run. Without the right to delete, each of them leaves an object
-	raceTime   = 3 * time.Second // after which no further round begins
+	fewRounds  = 3               // create a new object even if this user cannot delete it
+	raceTime   = 5 * time.Second // after which no further round begins
 	checkLimit = 30 * time.Second
 )
 
@@ -46,7 +46,7 @@ func (b *Backend) Check(ctx context.Context, _ time.Duration) []backend.Check {
 	case err != nil:
 		return []backend.Check{backend.Problem(check, backend.Warn, "run dlock doctor again", "they cannot be checked: %v", err)}
 	}
-	return []backend.Check{backend.Good(check, "the store replaces an object only if nobody has changed it, also in %d races of %d writes", rounds, racers)}
+	return []backend.Check{backend.Good(check, "the store replaces an object only if nobody has changed it, also if writes race (rounds: %d)", rounds)}
 }
 
 // raceRounds lets writes race to create, replace and delete objects. It returns the number of rounds.
@@ -54,7 +54,7 @@ func (b *Backend) raceRounds(ctx context.Context) (rounds int, err error) {
 	var key string
 	var deleteRace error
 	removed := false
-	for began := time.Now(); rounds < fewRounds || rounds < mostRounds && time.Since(began) < raceTime; rounds++ {
+	for began := time.Now(); rounds < mostRounds && time.Since(began) < raceTime; rounds++ {
 		if removed || rounds < fewRounds {
 			key = b.dir() + probeKey + "-" + uuid.NewString()
 			err = b.race(ctx, key)

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
+	"math/rand/v2"
 	"net/http"
 	"strings"
 	"sync/atomic"
@@ -41,21 +43,29 @@ func (b *Backend) checkConditions(ctx context.Context, create bool) error {
 		return b.translate(http.MethodGet, ctx.Err())
 	}
 	if !c.replaces.Load() {
-		a, err := b.send(ctx, request{method: http.MethodPut, key: b.dir() + probeKey, replaces: wrongETag})
-		if err != nil {
+		if err := b.quickProbe(ctx); err != nil {
 			return err
 		}
-		c.replaces.Store(a.status == http.StatusPreconditionFailed) // otherwise the probe may just not exist
+		c.replaces.Store(true)
 	}
-	if c.creates.Load() || c.replaces.Load() && !create {
+	if !create || c.creates.Load() {
 		return nil
 	}
-	if err := b.probe(ctx); err != nil {
+	err := b.probe(ctx)
+	c.creates.Store(err == nil)
+	return err
+}
+
+// quickKeys spreads the probes of jobs that start together. SeaweedFS and R2 delay a second write to one key by a second.
+const quickKeys = 64
+
+// quickProbe tries to replace an object that does not exist. Some stores create it then, and must refuse a second try.
+func (b *Backend) quickProbe(ctx context.Context) error {
+	key := fmt.Sprint(b.dir(), probeKey, "-", rand.N(quickKeys))
+	if err := b.mustRefuse(ctx, key, wrongETag); !errors.Is(err, backend.ErrUnsupported) {
 		return err
 	}
-	c.replaces.Store(true)
-	c.creates.Store(true)
-	return nil
+	return b.mustRefuse(ctx, key, wrongETag)
 }
 
 // probe tries writes that must fail, and once for each prefix a write that must succeed.
@@ -66,27 +76,24 @@ func (b *Backend) probe(ctx context.Context) error {
 		stored, _, err = b.write(ctx, request{method: http.MethodPut, key: key})
 	}
 	if err == nil {
-		err = b.mustRefuse(ctx, "")
+		err = b.mustRefuse(ctx, key, "")
 	}
-	if err != nil {
+	if err != nil || string(stored.body) == replaced {
 		return err
 	}
-	known := string(stored.body) == replaced
-	if !known || !b.conditions.replaces.Load() {
-		err = b.mustRefuse(ctx, wrongETag)
+	if err := b.mustRefuse(ctx, key, wrongETag); err != nil {
+		return err
 	}
-	if err == nil && !known {
-		_, _, err = b.write(ctx, request{method: http.MethodPut, key: key, body: []byte(replaced), replaces: stored.etag})
-	}
+	_, _, err = b.write(ctx, request{method: http.MethodPut, key: key, body: []byte(replaced), replaces: stored.etag})
 	if errors.Is(err, errRightETag) {
 		return b.refuse(backend.ErrUnsupported, errRightETag.Error())
 	}
 	return err
 }
 
-// mustRefuse writes the probe with a condition that is not met.
-func (b *Backend) mustRefuse(ctx context.Context, etag string) error {
-	a, err := b.send(ctx, request{method: http.MethodPut, key: b.dir() + probeKey, replaces: etag})
+// mustRefuse writes a probe with a condition that is not met.
+func (b *Backend) mustRefuse(ctx context.Context, key, etag string) error {
+	a, err := b.send(ctx, request{method: http.MethodPut, key: key, replaces: etag})
 	if err == nil && !a.refused {
 		return b.refuse(backend.ErrUnsupported, "this store ignores the conditions If-Match and If-None-Match, so it cannot keep locks")
 	}
@@ -100,7 +107,7 @@ func (b *Backend) write(ctx context.Context, r request) (stored answer, done boo
 	if bare || !errors.Is(err, errRightETag) {
 		return stored, done, err
 	}
-	if err := b.mustRefuse(ctx, spell(wrongETag, true)); err != nil { // some Ceph stores compare the quotes too
+	if err := b.mustRefuse(ctx, b.dir()+probeKey, spell(wrongETag, true)); err != nil { // some Ceph stores compare the quotes too
 		return stored, false, err
 	}
 	if stored, done, err = b.writeOnce(ctx, r, true); done {

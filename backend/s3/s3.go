@@ -97,6 +97,11 @@ func (o Options) address() string { return o.Show("region", "endpoint") }
 // Backend has the locks below one prefix of a bucket. It connects when it is first used.
 type Backend struct {
 	*record.Engine
+	*client
+}
+
+// client is what the requests of a Backend share.
+type client struct {
 	opts       Options
 	place      func() (*place, error)
 	region     atomic.Pointer[string] // of the bucket, if the store has named it
@@ -116,7 +121,7 @@ func New(opts Options) *Backend {
 	if opts.Alert == nil {
 		opts.Alert = opts.Warn
 	}
-	b := &Backend{opts: opts, place: sync.OnceValues(opts.findPlace), conditions: conditions{probing: make(chan struct{}, 1)}}
+	b := &Backend{client: &client{opts: opts, place: sync.OnceValues(opts.findPlace), conditions: conditions{probing: make(chan struct{}, 1)}}}
 	b.keys.Fetch, b.keys.Pending = b.fetchKeys, "the source of the AWS credentials has not answered yet"
 	b.urlKeys.Store(&opts.Login)
 	b.Engine = record.NewEngine(store{b}, b.Limits)
@@ -134,7 +139,7 @@ type acquiringKey struct{}
 const earlyProbeLimit = 3 * time.Second
 
 // Acquire takes the lock. It checks the store while it reads the lock, so that the check costs no round trip.
-func (b *Backend) Acquire(ctx context.Context, req backend.Request) (backend.Hold, error) {
+func (b Backend) Acquire(ctx context.Context, req backend.Request) (backend.Hold, error) {
 	if err := b.Limits().Check(req); err != nil {
 		return nil, err
 	}

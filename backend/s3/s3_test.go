@@ -26,7 +26,7 @@ import (
 func TestConformance(t *testing.T) {
 	t.Parallel()
 	server, n := s3test.Start(t), 0
-	backendtest.Finds(t, open(t, server.URL("doctor")), time.Minute, backend.OK, "conditions", "races")
+	backendtest.Finds(t, open(t, server.URL("doctor")), time.Minute, backend.OK, "conditions", "writes race")
 	backendtest.Run(t, "dlock", func(t *testing.T) backendtest.Service {
 		n++
 		opts := options(t, server.URL(fmt.Sprint("test/", n)))

@@ -134,7 +134,7 @@ func TestDoctorRacesWrites(t *testing.T) {
 		backendtest.Finds(t, open(t, address), time.Minute, backend.Fail, "conditions", words)
 	}
 	_, address := startQuirky(t, "denies DELETE")
-	backendtest.Finds(t, open(t, address), time.Minute, backend.OK, "conditions", "races")
+	backendtest.Finds(t, open(t, address), time.Minute, backend.OK, "conditions", "writes race")
 }
 
 func TestUsualRun(t *testing.T) {
