@@ -134,7 +134,7 @@ func (b *Backend) status(name, key string, views []answer[redis.Reply]) backend.
 	if s.Holders = holdersOf(b.holders(states)); len(s.Holders) > 0 {
 		running = s.Holders[0].Token
 	}
-	s.Fence, s.Last = b.lastFence(states), lastRun(states, running)
+	s.Fence, s.Last = b.lastFence(states, len(s.Holders) > 0), lastRun(states, running)
 	if p := latestPeriod(periods); p.Text != nil {
 		s.Period = &p
 	}
@@ -147,13 +147,16 @@ func (b *Backend) holders(states []state) []lease {
 	return elected(states, b.majority()-silent)
 }
 
-// lastFence returns the last fencing token that a holder got. In format 1, a minority may have counted further.
-func (b *Backend) lastFence(states []state) uint64 {
+// lastFence returns the last fencing token. In format 1, a minority may have counted further than the holders.
+func (b *Backend) lastFence(states []state, held bool) uint64 {
 	var fences []uint64
 	for _, s := range states {
 		fences = append(fences, s.fence)
 	}
 	slices.Sort(fences)
+	if !held {
+		return fences[len(fences)-1]
+	}
 	reached := fences[len(b.servers)-b.majority()] // by a majority, if the silent servers belong to it
 	return max(reached, latest(states).Fence)
 }
