@@ -4,7 +4,7 @@
 -- fencing token, and when the lease and its own stay in the queue would end.
 
 local seen, seen_fence, seen_lease, seen_stay = string.match(ARGV[6] or '', '^(%d+) (%d+) (%d+) (%d+)$')
-local same_holder = seen and seen_fence == fence
+local same_holder = seen and seen_fence == string.match(expired or holder or '', '^%S+ (%d+)') -- an exclusive one
 local SLACK = 200 -- between TIME and PTTL on a busy server, ms
 
 local function witness_number(witness) return tonumber(string.match(witness or '', '^asked (%d+)') or 0) end

@@ -20,7 +20,7 @@ end
 local function fit(s)
   local longest = 0
   for _, lease in ipairs(s.leases) do longest = math.max(longest, lease.left) end
-  if longest > 0 then redis.call('pexpire', LOCK, longest) end
+  if longest > 0 then redis.call('pexpireat', LOCK, now + longest) end
   redis.call('pexpire', META, longest + MEMORY)
   if s.grouped then redis.call('pexpire', HOLDERS, longest + MEMORY) end
 end

@@ -7,7 +7,7 @@
 --     f, history, written      the last fencing token, the history (see history.go), and when it was written
 --     owner, since             the last exclusive holder, and when it took the lock on this server
 --     token, attempt, server   its last request, and which name of this server the client used
---     revoked, revoker         the token of a holder that must stop, and "TOKEN NAME" of the user who wants that
+--     revoked, revoker         the token of a holder that must stop, and "TOKEN NAME" with the revoker's name
 --     gen, mode, n, drawn      of shared and slots holders: GEN, their mode, and the last number of draw
 --     ended, success, crashed  their last runs, each as "FENCE START JSON"
 --     h:TOKEN                  the record of one of them
