@@ -18,7 +18,7 @@ import (
 	"github.com/dlock/dlock/internal/limited"
 )
 
-// inHome returns the path of a file in the user's home directory, or "" if there is none.
+// inHome returns the path of a file in the user's home directory, or "" without one.
 func inHome(name string) string {
 	home := os.Getenv("HOME")
 	if home == "" {

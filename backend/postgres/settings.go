@@ -84,12 +84,18 @@ func (s settings) complete() (doubts []string, err error) {
 func (s settings) namesServer() bool { return s.has("host") || s.has("hostaddr") }
 
 // environment returns the settings of PGSERVICE, and then those of the other variables. With a complete URL, it leaves out
-// a service that cannot be read, or that is on another server.
+// a service that cannot be read, or that is for another server and account.
 func (s settings) environment() (settings, error) {
 	env := settings{}
 	if name := os.Getenv("PGSERVICE"); name != "" && !s.has("service") {
-		switch service, err := readService(name); {
-		case s.namesServer() && s.has("dbname") && (err != nil || service.has("host") && service.get("host") != s.get("host")):
+		service, err := readService(name)
+		complete := s.namesServer() && s.has("dbname")
+		elsewhere := complete && service.has("host") && service.get("host") != s.get("host")
+		switch {
+		case complete && err != nil, elsewhere && s.has("user") && (s.has("password") || s.get("user") != service.get("user")):
+		case elsewhere: // it may be another name of the same host, with the only credentials
+			env = service
+			delete(env, "port")
 		case err != nil:
 			return nil, err
 		default:

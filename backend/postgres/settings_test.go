@@ -68,6 +68,7 @@ func TestVersionsPsql(t *testing.T) {
 	for _, tt := range []struct{ url, variables string }{
 		{"ann@127.0.0.1:ONE/d", "PGSERVICE=own"}, {"127.0.0.1:ONE/d", "PGUSER=bob PGPORT=TWO PGDATABASE=postgres"},
 		{"ann@127.0.0.1", "PGPORT=TWO PGDATABASE=d"}, {"", "PGSERVICE=own PGPORT=ONE"}, {"?service=system", "PGSERVICE=own"},
+		{"localhost:TWO/d", "PGSERVICE=own"},
 		{"127.0.0.1:ONE/d?service=own", ""}, {"ann@/d?host=DIR&port=TWO", ""}, {"127.0.0.1/d?user=ann&password=first&port=ONE&dbname=postgres", ""},
 		{"ann@127.0.0.1:DOWN,127.0.0.1:TWO/d", ""}, {"ann@localhost:TWO/d?hostaddr=127.0.0.1", "PGCLIENTENCODING=LATIN1 PGDATESTYLE=ISO"},
 	} {
@@ -103,6 +104,7 @@ func TestURLDecides(t *testing.T) {
 		{"u@h/d", "PGHOST=a,b PGPORT=1,2 PGHOSTADDR=127.0.0.9 PGDATABASE=app PGGSSENCMODE=disable", "h:5432 d", ""},
 		{"u@h/d?pgbouncer=true&pool=5", "PGSERVICE=shop", "h:5432 d", ""},
 		{"u@h/d", "PGSERVICE=bad PGPORT=5432", "h:5432 d", ""},
+		{"h/d", "PGSERVICE=shop", "h:5432 d", ""},
 		{"u@h:5432/d", "PGPORT=x", "h:5432 d", ""},
 		{"u@h/d", "PGPORT=6000", "h:6000 d", "PGPORT"},
 		{"u@h", "PGDATABASE=app", "h:5432 app", "PGDATABASE"},
