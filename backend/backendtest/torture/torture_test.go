@@ -13,6 +13,7 @@ import (
 	"time"
 
 	goredis "github.com/redis/go-redis/v9"
+	"github.com/redis/go-redis/v9/logging"
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/backendtest"
@@ -29,6 +30,7 @@ var program any
 
 func TestMain(m *testing.M) {
 	program = cmd.Main
+	logging.Disable() // go-redis would log each refused connection
 	os.Exit(torture.Main(m))
 }
 
