@@ -54,12 +54,14 @@ func isMissing(path string) bool {
 }
 
 // mayCreate reports whether this user may create a missing directory, at least outside of a read-only sandbox.
+// If the sandbox hides the home directory, other jobs may have their locks there, so the answer is also true.
 func mayCreate(path string) bool {
 	for isMissing(path) {
 		path = filepath.Dir(path)
 	}
 	var st unix.Stat_t
-	return unix.Stat(path, &st) != nil || int(st.Uid) == os.Geteuid() || unix.Access(path, unix.W_OK|unix.X_OK) == nil
+	return unix.Stat(path, &st) != nil || int(st.Uid) == os.Geteuid() || unix.Access(path, unix.W_OK|unix.X_OK) == nil ||
+		hidesFiles(path)
 }
 
 func accountPrefix() string { return "dlock-" + strconv.Itoa(os.Geteuid()) + "-" }

@@ -33,5 +33,8 @@ func refuseNetwork(fd int, path string) error {
 		"lock directory: %s is on a network file system, where a kernel lock may not reach other hosts; use a local directory, or accept that with --backend %s", path, networkURL(path))
 }
 
+// hidesFiles returns false, since this system does not tell.
+func hidesFiles(string) bool { return false }
+
 // privateTo returns "", since this system does not tell.
 func (d *dir) privateTo() string { return "" }

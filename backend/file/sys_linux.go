@@ -47,6 +47,13 @@ func refuseMagic(magic uint32, path string) error {
 		"lock directory: %s is on a network file system (%s), where a kernel lock may not reach other hosts; use a local directory, or accept that with --backend %s", path, name, networkURL(path))
 }
 
+// hidesFiles reports whether path is on a read-only tmpfs. A sandbox mounts one over the directories that it hides, as
+// systemd does with ProtectHome=tmpfs.
+func hidesFiles(path string) bool {
+	var st unix.Statfs_t
+	return unix.Statfs(path, &st) == nil && st.Type == unix.TMPFS_MAGIC && st.Flags&unix.ST_RDONLY != 0
+}
+
 // exchange exchanges the names of two files. If name does not exist, or if the file system cannot
 // exchange names, it renames spare to name.
 func exchange(dir int, spare, name string) error {
