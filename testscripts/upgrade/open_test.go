@@ -39,6 +39,10 @@ func testSample(t *testing.T, s service, server store, r release) {
 				t.Errorf("inspect shows\n%s\nbut %s showed\n%s", got, r, want)
 			}
 			if want.Name == "finished" && !s.revisions {
+				// On Redlock, the first release could show a higher number than any holder had got.
+				if got.Fence != v.Fence && got.Fence != want.Fence {
+					t.Errorf("inspect shows the fencing token %d, but the last run had %d", got.Fence, v.Fence)
+				}
 				got.Fence = v.Fence
 			}
 			useLock(h, want, got.Fence)
@@ -57,7 +61,7 @@ func (s service) lasting(l, showed lock) lock {
 	if s.liveWaiters || s.noQueue {
 		l.Waiters = nil
 	}
-	if s.revisions || showed.Fence == 0 {
+	if s.revisions || showed.Fence == 0 || showed.State == "free" {
 		l.Fence = 0
 	}
 	l.Holders = slices.SortedFunc(slices.Values(l.Holders), func(a, b party) int { return cmp.Compare(a.Token, b.Token) })
