@@ -22,6 +22,7 @@ import (
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/consultest"
+	"github.com/dlock/dlock/backend/backendtest/daemon"
 	"github.com/dlock/dlock/backend/backendtest/relay"
 	"github.com/dlock/dlock/backend/consul"
 )
@@ -197,7 +198,7 @@ func TestConsulReleaseIntoAHole(t *testing.T) {
 func TestConsulThatDoesNotAnswerEndsTheWait(t *testing.T) {
 	t.Parallel()
 	silent, _ := silentListener(t)
-	addrs := map[string]string{"silent": silent, "closed": "127.0.0.1:1", "unresolvable": "nowhere.invalid:8500"}
+	addrs := map[string]string{"silent": silent, "closed": daemon.ClosedAddr(t), "unresolvable": daemon.UnknownHost("consul") + ":8500"}
 	together(t, addrs, func(t *testing.T, addr string) { wantUnavailable(t, consulURL(addr)) })
 }
 

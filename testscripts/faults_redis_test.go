@@ -19,6 +19,7 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/backendtest"
+	"github.com/dlock/dlock/backend/backendtest/daemon"
 	"github.com/dlock/dlock/backend/backendtest/redistest"
 	"github.com/dlock/dlock/backend/backendtest/relay"
 	"github.com/dlock/dlock/backend/redis"
@@ -370,6 +371,30 @@ func silentListener(t *testing.T) (addr string, accepted chan net.Conn) {
 	return l.Addr().String(), accepted
 }
 
+// fullListener has a full backlog, so that connecting hangs, as it does behind a firewall that drops packets.
+func fullListener(t *testing.T) string {
+	t.Helper()
+	l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { l.Close() })
+	socket, err := l.SyscallConn()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if failed := socket.Control(func(fd uintptr) { err = syscall.Listen(int(fd), 1) }); failed != nil || err != nil {
+		t.Fatal(failed, err)
+	}
+	for {
+		c, err := net.DialTimeout("tcp", l.Addr().String(), 200*time.Millisecond)
+		if err != nil {
+			return l.Addr().String()
+		}
+		t.Cleanup(func() { c.Close() })
+	}
+}
+
 // oneErrorOneHint is what run says of a service that does not work.
 var oneErrorOneHint = regexp.MustCompile(`^dlock: error: j: [^\n]+\ndlock: hint: [^\n]+: dlock doctor --backend [^\n]+\n$`)
 
@@ -383,7 +408,7 @@ func TestServiceThatDoesNotAnswerEndsTheWait(t *testing.T) {
 	t.Cleanup(stopped.Cont) // after the subtests
 	together(t, map[string]string{
 		"closed port": closed.Addr(), "silent listener": silent, "stopped server": stopped.Addr(),
-		"unroutable address": "10.255.255.1:6379", "unresolvable name": "no-such-host.invalid:6379",
+		"no handshake": fullListener(t), "unresolvable name": daemon.UnknownHost("redis"),
 	}, func(t *testing.T, addr string) {
 		wantUnavailable(t, "redis://:secret@"+addr)
 	})

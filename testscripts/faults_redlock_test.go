@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dlock/dlock/backend/backendtest/daemon"
 	"github.com/dlock/dlock/backend/backendtest/relay"
 )
 
@@ -88,7 +89,7 @@ func TestRedlockCutOff(t *testing.T) {
 func TestRedlockUnresolvableServers(t *testing.T) {
 	t.Parallel()
 	servers, _ := startFive(t)
-	addrs := []string{"one.invalid", "two.invalid"}
+	addrs := []string{daemon.UnknownHost("one"), daemon.UnknownHost("two")}
 	for _, s := range servers[:3] {
 		addrs = append(addrs, s.Addr())
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"github.com/dlock/dlock/backend/backendtest"
+	"github.com/dlock/dlock/backend/backendtest/daemon"
 	"github.com/dlock/dlock/backend/backendtest/relay"
 	"github.com/dlock/dlock/backend/backendtest/zktest"
 	"github.com/dlock/dlock/backend/zookeeper"
@@ -121,7 +122,7 @@ func TestZooKeeperThatDoesNotAnswerEndsTheWait(t *testing.T) {
 	backendtest.Eventually(t, "the last one serves nobody", func() bool { return e.Servers[0].Mode() == "" })
 	together(t, map[string]string{
 		"closed port": closed.Addr(), "silent listener": silent, "stopped server": stopped.Addr(), "no quorum": strings.TrimPrefix(e.URL(), "zk://"),
-		"unroutable address": "10.255.255.1:2181", "unresolvable name": "no-such-host.invalid:2181",
+		"no handshake": fullListener(t), "unresolvable name": daemon.UnknownHost("zk"),
 	}, func(t *testing.T, addr string) {
 		wantUnavailable(t, "zk://user:secret@"+addr+"/x")
 	})

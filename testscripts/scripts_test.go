@@ -20,6 +20,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/dlock/dlock/backend/backendtest/consultest"
+	"github.com/dlock/dlock/backend/backendtest/daemon"
 	"github.com/dlock/dlock/backend/backendtest/etcdtest"
 	"github.com/dlock/dlock/backend/backendtest/postgrestest"
 	"github.com/dlock/dlock/backend/backendtest/redistest"
@@ -188,6 +189,8 @@ func runScripts(t *testing.T, files []string, url place, lease bool) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	closed := []string{daemon.ClosedAddr(t), daemon.ClosedAddr(t), daemon.ClosedAddr(t)}
+	slices.Sort(closed)
 	testscript.Run(t, testscript.Params{
 		Files:               files,
 		WorkdirRoot:         root,
@@ -197,6 +200,9 @@ func runScripts(t *testing.T, files []string, url place, lease bool) {
 			env.Setenv("DLOCK_BACKEND", url(env.WorkDir, int(started.Add(1))))
 			env.Setenv("AWS_EC2_METADATA_DISABLED", "true") // tests talk only to their own servers
 			env.Defer(func() { os.RemoveAll(env.WorkDir) }) // after the processes of the script
+			for i, addr := range closed {
+				env.Setenv(fmt.Sprint("CLOSED", i+1), addr)
+			}
 			env.Values[backgroundKey{}] = &background{env: env.Vars, processes: map[string]*process{}}
 			return nil
 		},

@@ -14,6 +14,7 @@ import (
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/consultest"
+	"github.com/dlock/dlock/backend/backendtest/daemon"
 )
 
 // TestCheck runs each check on a server with matching settings.
@@ -36,7 +37,7 @@ func TestCheck(t *testing.T) {
 		{"no ACLs", three[2].URL(), 30 * time.Second, "acl", backend.Warn, "disabled"},
 		{"ACLs", strings.Replace(secured.URL(), "//", "//:5d2ac6a8-0000-4000-8000-000000000000@", 1), 30 * time.Second, "acl", backend.OK, "enabled"},
 		{"no rights", secured.URL(), 30 * time.Second, "agent", backend.Warn, "cannot be read"},
-		{"no server", "consul://127.0.0.1:1", 30 * time.Second, "servers", backend.Fail, "refused"},
+		{"no server", "consul://" + daemon.ClosedAddr(t), 30 * time.Second, "servers", backend.Fail, "refused"},
 		{"few connections", consultest.Start(t, `limits { http_max_conns_per_client = 50 }`).URL(), 30 * time.Second, "connections", backend.Warn, "50 from one address"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/backendtest"
+	"github.com/dlock/dlock/backend/backendtest/daemon"
 	"github.com/dlock/dlock/backend/backendtest/mysqltest"
 	"github.com/dlock/dlock/backend/backendtest/relay"
 	"github.com/dlock/dlock/internal/boottime"
@@ -253,9 +254,7 @@ func TestSilentServer(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer silent.Close()
-	closed := relay.New(t, "127.0.0.1:1")
-	closed.Refuse()
-	for what, addr := range map[string]string{"silent": silent.Addr().String(), "closed": closed.Addr(), "unknown": "no-such-host.invalid:3306"} {
+	for what, addr := range map[string]string{"silent": silent.Addr().String(), "closed": daemon.ClosedAddr(t), "unknown": daemon.UnknownHost("db")} {
 		for _, noWait := range []bool{false, true} {
 			t.Run(fmt.Sprint(what, noWait), func(t *testing.T) {
 				t.Parallel()

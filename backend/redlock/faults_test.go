@@ -3,9 +3,7 @@ package redlock
 import (
 	"context"
 	"errors"
-	"fmt"
 	"math/rand/v2"
-	"net"
 	"slices"
 	"strings"
 	"sync"
@@ -82,18 +80,16 @@ func behindRelays(t *testing.T, s servers) (relays []*relay.Relay, addrs []strin
 	return relays, addrs
 }
 
-func closedPort(t *testing.T) string {
-	return net.JoinHostPort("127.0.0.1", fmt.Sprint(daemon.FreePort(t)))
-}
-
 // TestTwoDeadOfFive: the lock works, no request waits for the dead servers, and the user learns about them. A
 // request to one server may take two seconds, so a median of a tenth of the TTL would show a wait.
 func TestTwoDeadOfFive(t *testing.T) {
 	t.Parallel()
 	const ttl, rounds = 4 * requestLimit, 20
 	for name, dead := range map[string]func() []string{
-		"closed port":  func() []string { return []string{closedPort(t), closedPort(t)} },
-		"unresolvable": func() []string { return []string{"one.invalid:6379", "two.invalid:6379"} },
+		"closed port": func() []string { return []string{daemon.ClosedAddr(t), daemon.ClosedAddr(t)} },
+		"unresolvable": func() []string {
+			return []string{daemon.UnknownHost("one") + ":6379", daemon.UnknownHost("two") + ":6379"}
+		},
 		"stopped": func() []string {
 			s := start(t, 2)
 			for _, server := range s {
@@ -150,7 +146,7 @@ func TestTwoDeadOfFive(t *testing.T) {
 func TestThreeDeadOfFive(t *testing.T) {
 	t.Parallel()
 	s := start(t, 2)
-	b := use(t, append(s.addrs(), closedPort(t), closedPort(t), closedPort(t)))
+	b := use(t, append(s.addrs(), daemon.ClosedAddr(t), daemon.ClosedAddr(t), daemon.ClosedAddr(t)))
 	backendtest.Eventually(t, "an error that counts the dead servers", func() bool { // a busy machine adds some
 		_, err := b.Acquire(t.Context(), backendtest.NoWait(requestFor(time.Minute)))
 		if !errors.Is(err, backend.ErrUnavailable) {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/backendtest"
+	"github.com/dlock/dlock/backend/backendtest/daemon"
 	"github.com/dlock/dlock/backend/backendtest/relay"
 	"github.com/dlock/dlock/backend/backendtest/s3test"
 	"github.com/dlock/dlock/backend/record"
@@ -241,7 +242,7 @@ func TestLogin(t *testing.T) {
 	defer b.Close()
 	h := backendtest.MustAcquire(t, b, lock("j"))
 	server.ChangeSecret("new")
-	now = strings.Replace(server.URL("x"), server.Addr(), "127.0.0.1:1", 1) // the lock stays at its store
+	now = strings.Replace(server.URL("x"), server.Addr(), daemon.ClosedAddr(t), 1) // the lock stays at its store
 	if _, err := h.Renew(t.Context()); err != nil {
 		t.Errorf("renew with a new key: %v", err)
 	}

@@ -32,6 +32,15 @@ func FreePort(t testing.TB, distances ...int) int {
 	panic("unreachable")
 }
 
+// ClosedAddr is a loopback address of the test's own that refuses connections.
+func ClosedAddr(t testing.TB) string {
+	t.Helper()
+	return fmt.Sprintf("127.0.0.1:%d", FreePort(t))
+}
+
+// UnknownHost is a host name that cannot be resolved. It has an empty label, so no name server is asked.
+func UnknownHost(label string) string { return label + "..invalid" }
+
 // reserve keeps a port, and those at distances from it, until the test ends.
 func reserve(t testing.TB, port int, distances []int) bool {
 	var files []*os.File
