@@ -17,7 +17,10 @@ func TestSuite(t *testing.T) {
 			"overflow":          func() *memorytest.Server { return &memorytest.Server{Silent: silent, Room: 1} },
 		} {
 			t.Run(fmt.Sprintf("%s, no notifications %v", name, silent), func(t *testing.T) {
-				backendtest.Run(t, "ns", func(*testing.T) backendtest.Service { return backendtest.Service{Dial: open().Open} })
+				backendtest.Run(t, "ns", func(*testing.T) backendtest.Service {
+					s := open()
+					return backendtest.Service{Dial: s.Open, Wipe: s.Wipe, Newer: func(name string) { s.Newer("ns", name) }}
+				})
 			})
 		}
 	}
