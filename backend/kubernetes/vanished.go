@@ -13,7 +13,7 @@ func (l *lease) follows(earlier *lease) bool {
 	switch {
 	case l.Metadata.UID != earlier.Metadata.UID, l.Spec.Transitions < earlier.Spec.Transitions:
 		return false
-	case l.Spec.Acquired == earlier.Spec.Acquired && l.Spec.Renewed != "":
+	case l.Spec.Holder == earlier.Spec.Holder && l.Spec.Acquired == earlier.Spec.Acquired && l.Spec.Renewed != "":
 		return l.Spec.Renewed >= earlier.Spec.Renewed
 	}
 	return true

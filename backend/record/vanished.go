@@ -26,7 +26,8 @@ func (l *lastSeen) vanished(r *Record, s *snapshot) bool {
 		return true
 	}
 	for _, h := range s.holders {
-		if seen := l.record.holder(h.Token); seen != nil && h.Expires < seen.Expires && h.Owner.Kind == seen.Owner.Kind {
+		seen := l.record.holder(h.Token)
+		if seen != nil && h.Expires < seen.Expires && h.Owner.Kind == seen.Owner.Kind && !h.Owner.MinHold {
 			return true // only Detach shortens a lease
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/memorytest"
 )
@@ -72,6 +73,20 @@ func TestHolderThatSurvivesARestoreCanRelease(t *testing.T) {
 		backendtest.MustRelease(t, h)
 		if synctest.Wait(); len(next) == 0 {
 			t.Error("the waiter does not get the released lock")
+		}
+	})
+}
+
+func TestDetachingADetachedLockIsNoRestore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &memorytest.Server{}
+		h := backendtest.MustAcquire(t, s.Open(""), backendtest.Detached(exclusive(), time.Hour))
+		next, began := waitFor(t, s.Open(""), 1), time.Now()
+		if err := h.(backend.Detacher).Detach(t.Context(), 5*time.Second, nil); err != nil {
+			t.Fatal(err)
+		}
+		if <-next; time.Since(began) > 6*time.Second {
+			t.Errorf("the waiter got the lock after %v", time.Since(began))
 		}
 	})
 }
