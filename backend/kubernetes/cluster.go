@@ -42,17 +42,20 @@ var serviceAccount = "/var/run/secrets/kubernetes.io/serviceaccount"
 // cluster finds the cluster as kubectl does: that of a kubeconfig, or else that of the pod.
 func (o Options) cluster() (c *cluster, err error) {
 	host := os.Getenv("KUBERNETES_SERVICE_HOST")
+	address := net.JoinHostPort(host, cmp.Or(os.Getenv("KUBERNETES_SERVICE_PORT"), "443"))
 	mayUsePod := host != "" && o.Kubeconfig == "" && o.Context == ""
 	if !o.InCluster {
 		c, err = o.fromKubeconfig()
 	}
 	switch {
-	case mayUsePod && (o.InCluster || errors.Is(err, errNoContext)):
-		c, err = fromPod(net.JoinHostPort(host, cmp.Or(os.Getenv("KUBERNETES_SERVICE_PORT"), "443")))
+	case mayUsePod && (o.InCluster || errors.Is(err, errNoContext) || errors.Is(err, errNoCluster)):
+		c, err = fromPod(address)
 	case o.InCluster:
 		err = errors.New("?in-cluster=true works only in a pod, and excludes ?kubeconfig and ?context")
 	case mayUsePod && err != nil:
 		err = fmt.Errorf("%w; add ?in-cluster=true to use the cluster of this pod", err)
+	case mayUsePod && c.isOwn(address):
+		c = o.preferPod(c, address)
 	case mayUsePod:
 		c.alerts = append(c.alerts, fmt.Sprintf("this pod has a kubeconfig, so the lock is at %s; add ?context=%s or ?in-cluster=true to choose", c.server, url.QueryEscape(c.context)))
 	}
@@ -67,6 +70,25 @@ func (o Options) cluster() (c *cluster, err error) {
 		return nil, fmt.Errorf("the kubeconfig has no valid namespace in the context %q", c.context)
 	}
 	return c, nil
+}
+
+// isOwn reports whether c is the cluster of this pod, whose API server has this address.
+func (c *cluster) isOwn(address string) bool {
+	server := strings.TrimSuffix(strings.TrimPrefix(c.server, "https://"), ":443")
+	return c.proxy == nil && (server == strings.TrimSuffix(address, ":443") || strings.HasPrefix("kubernetes.default.svc.cluster.local.", server+"."))
+}
+
+// preferPod returns the service account, if there is one, in place of a kubeconfig for the same cluster. That one is meant
+// for the job: its user may have no right to Leases, and other pods do not share its namespace.
+func (o Options) preferPod(c *cluster, address string) *cluster {
+	pod, err := fromPod(address)
+	if err != nil {
+		return c
+	}
+	if o.Namespace == "" && c.namespace != "" && c.namespace != pod.namespace {
+		pod.alerts = []string{fmt.Sprintf("this pod has a kubeconfig with the namespace %q, but the lock is in %q; name one in the URL", c.namespace, pod.namespace)}
+	}
+	return pod
 }
 
 func fromPod(address string) (*cluster, error) {

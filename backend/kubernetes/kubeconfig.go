@@ -72,8 +72,11 @@ func find(list []entry, kind, name string) (entry, error) {
 	return entry{}, fmt.Errorf("the kubeconfig has no %s %q", kind, name)
 }
 
-// errNoContext means that no kubeconfig chooses a cluster.
-var errNoContext = errors.New("the kubeconfig has no current-context, or does not exist")
+// These errors mean that no kubeconfig chooses a cluster.
+var (
+	errNoContext = errors.New("the kubeconfig has no current-context, or does not exist")
+	errNoCluster = errors.New("the kubeconfig has no cluster in the context")
+)
 
 // fromKubeconfig reads the kubeconfig that kubectl would read.
 func (o Options) fromKubeconfig() (*cluster, error) {
@@ -104,10 +107,14 @@ func (o Options) fromKubeconfig() (*cluster, error) {
 		all.Clusters, all.Users = append(all.Clusters, k.Clusters...), append(all.Users, k.Users...)
 	}
 	name, where := cmp.Or(o.Context, all.Current), strings.Join(files, ":")
-	if _, err := find(all.Contexts, "context", name); err != nil && name == "" {
+	chosen, err := find(all.Contexts, "context", name)
+	if err != nil && name == "" {
 		return nil, fmt.Errorf("%w: %s", errNoContext, where)
 	}
 	c, err := all.cluster(name)
+	if err != nil && chosen.Name != "" && chosen.Context.Cluster == "" {
+		return nil, fmt.Errorf("%w %q", errNoCluster, name)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -133,7 +133,11 @@ func TestKubeconfigInPod(t *testing.T) {
 	t.Setenv("HOME", serviceAccount)
 	t.Setenv("KUBERNETES_SERVICE_HOST", "pod")
 	t.Setenv("KUBERNETES_SERVICE_PORT", "")
-	for file, content := range map[string]string{"ca.crt": "", "namespace": "ci", "empty": "", "config": changed("FIRST", "target")} {
+	for file, content := range map[string]string{
+		"ca.crt": "", "ca.pem": "", "namespace": "ci", "empty": "", "config": changed("FIRST", "target"),
+		"no cluster": changed("cluster: c, user: u, ", ""), "own": changed("FIRST", "https://pod", "jobs", "~"),
+		"own by name": changed("FIRST", "https://kubernetes.default.svc"), "other port": changed("FIRST", "https://pod:6443"),
+	} {
 		write(t, file, content)
 	}
 	for _, tt := range []struct {
@@ -142,6 +146,11 @@ func TestKubeconfigInPod(t *testing.T) {
 	}{
 		{"", "", "https://pod:443", false},
 		{"missing:empty", "", "https://pod:443", false},
+		{"no cluster", "", "https://pod:443", false},
+		{"own", "", "https://pod:443", false},
+		{"own by name", "", "https://pod:443", true},
+		{"own by name", "jobs", "https://pod:443", false},
+		{"other port", "", "https://pod:6443", true},
 		{"config", "", "http://target", true},
 		{"config", "?context=x", "http://target", false},
 		{"config", "?in-cluster=true", "https://pod:443", false},
