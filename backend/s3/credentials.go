@@ -52,6 +52,9 @@ func (b *Backend) fetchKeys(ctx context.Context) (keys aws.Credentials, expires 
 	return keys, keys.Expires, nil
 }
 
+// keysInVariables reports whether the environment has keys, which take precedence over the profile.
+func keysInVariables() bool { return os.Getenv("AWS_ACCESS_KEY_ID") != "" }
+
 // keyChain chooses one of the SDK's sources of keys. config.LoadDefaultConfig would do that too. But its
 // credential_process would seem to belong to the command, and it refuses variables that only the job needs, such as
 // AWS_RETRY_MODE=legacy.
@@ -78,7 +81,7 @@ func newKeyChain(at *place, p config.SharedConfig) *keyChain {
 func (c *keyChain) first(p *config.SharedConfig) aws.CredentialsProvider {
 	token := os.Getenv("AWS_WEB_IDENTITY_TOKEN_FILE")
 	switch {
-	case os.Getenv("AWS_ACCESS_KEY_ID") != "":
+	case keysInVariables():
 		return credentials.StaticCredentialsProvider{Value: c.env.Credentials}
 	case token != "" && p.Source == nil && p.CredentialSource == "" && cmp.Or(c.env.RoleARN, p.RoleARN) != "":
 		return c.webIdentity(token, cmp.Or(c.env.RoleARN, p.RoleARN), cmp.Or(c.env.RoleSessionName, p.RoleSessionName))

@@ -34,9 +34,9 @@ func (o Options) findPlace() (*place, error) {
 	endpoint, source := o.findEndpoint(p)
 	switch {
 	case errProfile == nil:
-	case o.User == "":
+	case o.User == "" && (!keysInVariables() || p.Profile+endpoint == ""):
 		return nil, errProfile
-	case endpoint == "": // the profile is meant for the job, but on other hosts it may name a store
+	case p.Profile+endpoint == "": // the profile is meant for the job, but on other hosts it may name a store
 		o.Alert(fmt.Sprintf("using Amazon S3 with the keys in the URL, despite an %v", errProfile))
 	}
 	at := &place{source: source, profile: p}
@@ -70,13 +70,15 @@ func (o Options) findEndpoint(p config.SharedConfig) (endpoint, source string) {
 		{p.Services.ServiceValues["s3"]["endpoint_url"], "services of the AWS profile " + p.Profile},
 		{p.BaseEndpoint, "AWS profile " + p.Profile},
 	}
-	if ignoresEndpoints(p) {
-		settings = settings[:1]
-	}
-	for _, s := range settings {
-		if s.value != "" {
+	for i, s := range settings {
+		if s.value == "" {
+			continue
+		}
+		if i == 0 || !ignoresEndpoints(p) {
 			return s.value, s.source
 		}
+		o.Alert(fmt.Sprintf("using Amazon S3, since ignore_configured_endpoint_urls turns off %s; add ?endpoint= to choose", s.source))
+		break
 	}
 	return "", "default"
 }

@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/config"
@@ -17,14 +18,24 @@ import (
 	"github.com/dlock/dlock/internal/limited"
 )
 
+// Settings of a profile that can make the SDK refuse all of it.
+var (
+	sourceSettings = []string{"source_profile", "credential_source", "web_identity_token_file", "sso_session"}
+	keySettings    = []string{"aws_access_key_id", "aws_secret_access_key"}
+	unusedSettings = []string{
+		"retry_mode", "max_attempts", "defaults_mode", "account_id_endpoint_mode", "disable_clock_skew_correction",
+		"disable_request_compression", "request_min_compression_size_bytes", "request_checksum_calculation", "response_checksum_validation",
+	}
+)
+
 // readProfile reads the profile that AWS_PROFILE names from the files of "aws configure". Only the default profile may
-// be absent. Errors are ErrInvalid.
+// be absent. Errors are ErrInvalid. If only the credentials are wrong, p still has its name and says where the store is.
 func readProfile() (p config.SharedConfig, err error) {
 	name := cmp.Or(os.Getenv("AWS_PROFILE"), os.Getenv("AWS_DEFAULT_PROFILE"), "default")
 	settings, errSettings := readAWSFile("AWS_CONFIG_FILE", "config", "profile ")
 	keys, errKeys := readAWSFile("AWS_SHARED_CREDENTIALS_FILE", "credentials", "")
 	if err = cmp.Or(errSettings, errKeys); err == nil {
-		p, err = loadProfile(name, settings, keys)
+		p, err = loadLeniently(name, settings, keys)
 	}
 	if missing, ok := errors.AsType[config.SharedConfigProfileNotExistError](err); ok && missing.Profile == name {
 		if name == "default" {
@@ -32,19 +43,42 @@ func readProfile() (p config.SharedConfig, err error) {
 		}
 		err = fmt.Errorf("it is neither in %s nor in %s; correct AWS_PROFILE", settings.path, keys.path)
 	}
-	if err != nil {
-		cause, _, _ := strings.Cut(err.Error(), "\n") // a value may continue in a line with a secret
-		return p, fmt.Errorf("%w AWS profile %q: %s", backend.ErrInvalid, name, cause)
-	}
 	// If both files have a profile, the SDK mixes their keys and session tokens, and drops the second endpoint.
 	for link := &p; link != nil; link = link.Source {
-		alone, _ := loadProfile(link.Profile, awsFile{}, keys) // this file may lack the profile
+		alone, _ := loadLeniently(link.Profile, awsFile{}, keys) // this file may lack the profile
 		link.BaseEndpoint = cmp.Or(alone.BaseEndpoint, link.BaseEndpoint)
 		if alone.Credentials.HasKeys() {
 			link.Credentials = alone.Credentials
 		}
 	}
+	if err != nil {
+		cause, rest, _ := strings.Cut(err.Error(), "\n") // a value may continue in a line with a secret
+		if strings.Contains(rest, "partial credentials") {
+			cause = "aws_access_key_id and aws_secret_access_key must both be set, in the same file"
+		}
+		return p, fmt.Errorf("%w AWS profile %q: %s", backend.ErrInvalid, name, cause)
+	}
 	return p, nil
+}
+
+// loadLeniently ignores needless sources of credentials, as the aws program does. With an error, it returns the profile
+// without its credentials, if it exists.
+func loadLeniently(name string, settings, keys awsFile) (config.SharedConfig, error) {
+	p, err := loadProfile(name, settings, keys)
+	if _, missing := err.(config.SharedConfigProfileNotExistError); err == nil || missing {
+		return p, err
+	}
+	without := func(names ...string) (config.SharedConfig, error) {
+		return loadProfile(name, settings.without(names), keys.without(names))
+	}
+	if p, err := without(sourceSettings...); err == nil && p.RoleARN+p.SSOAccountID == "" {
+		return p, nil
+	}
+	if p, err := without("credential_process"); err == nil && p.RoleARN != "" {
+		return p, nil
+	}
+	p, _ = without(slices.Concat(sourceSettings, keySettings)...)
+	return p, err
 }
 
 func loadProfile(name string, settings, keys awsFile) (config.SharedConfig, error) {
@@ -82,6 +116,26 @@ func readAWSFile(variable, name, profilePrefix string) (awsFile, error) {
 	info, err := os.Stat(f.path)
 	f.unchanged = err == nil && info.Size() == int64(len(text)) && bytes.Equal(f.text, text)
 	return f, nil
+}
+
+// without returns the file without the settings of these names.
+func (f awsFile) without(names []string) awsFile {
+	rest := awsFile{path: f.path}
+	for line := range strings.Lines(string(f.text)) {
+		if key, _ := splitSetting(line); !slices.Contains(names, key) {
+			rest.text = append(rest.text, line...)
+		}
+	}
+	return rest
+}
+
+// splitSetting returns empty texts if a line is no setting.
+func splitSetting(line string) (key, value string) {
+	line = strings.TrimSpace(line)
+	if i := strings.IndexAny(line, "=:"); i > 0 && line[0] != '#' && line[0] != ';' {
+		return strings.ToLower(strings.TrimSpace(line[:i])), strings.TrimSpace(line[i+1:])
+	}
+	return "", ""
 }
 
 // forSDK returns a path with the text, since the SDK accepts only paths. A pipe keeps the secrets off the disk.
@@ -123,10 +177,7 @@ func respell(text, profilePrefix string) (plain []byte) {
 	inProfile, block := false, ""
 	for line := range strings.Lines(text) {
 		trimmed := strings.TrimSpace(line)
-		key, value := "", ""
-		if i := strings.IndexAny(trimmed, "=:"); i > 0 && trimmed[0] != '#' && trimmed[0] != ';' {
-			key, value = strings.ToLower(strings.TrimSpace(trimmed[:i])), strings.TrimSpace(trimmed[i+1:])
-		}
+		key, value := splitSetting(line)
 		if key != "" && strings.HasPrefix(line, trimmed) {
 			block = key
 		}
@@ -134,7 +185,7 @@ func respell(text, profilePrefix string) (plain []byte) {
 		case strings.HasPrefix(trimmed, "["):
 			line, inProfile = respellSection(trimmed, profilePrefix)
 			block = ""
-		case key == "retry_mode", key == "defaults_mode": // the SDK refuses values that are valid for the aws program
+		case slices.Contains(unusedSettings, key): // the SDK refuses values that are valid for the aws program
 			line = ""
 		case key == "endpoint_url" && inProfile && (block == "s3" || block == "s3api"): // for awscli-plugin-endpoint
 			line = trimmed + "\n"

@@ -7,7 +7,6 @@ package s3
 import (
 	"context"
 	"net/url"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -155,7 +154,7 @@ func (b Backend) Acquire(ctx context.Context, req backend.Request) (backend.Hold
 // Limits returns what the service can do.
 func (b *Backend) Limits() backend.Limits {
 	l := backend.Limits{Kind: "s3", Address: b.opts.address(), Modes: backend.AllModes, MinTTL: time.Second, MaxTTL: backend.MaxTTL}
-	if b.opts.User == "" && os.Getenv("AWS_ACCESS_KEY_ID") == "" {
+	if b.opts.User == "" && !keysInVariables() {
 		l.Login = backend.LoginLimit
 	}
 	return l

@@ -90,6 +90,8 @@ func keyService(w http.ResponseWriter, r *http.Request) {
 
 const mine = "aws_access_key_id = MINE\naws_secret_access_key = s3cret\n"
 
+const brokenRole = "role_arn = r\nsource_profile = missing\n"
+
 func TestCredentials(t *testing.T) {
 	service := httptest.NewServer(http.HandlerFunc(keyService))
 	defer service.Close()
@@ -117,6 +119,13 @@ func TestCredentials(t *testing.T) {
 		"single sign-on":   {config: "[default]\nsso_session=work\nsso_account_id=1\nsso_role_name=r\n[sso-session work]\nsso_region=r\n", want: "SSO"},
 		"container":        {variables: container + ",AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE=token", want: "CONTAINER"},
 		"machine":          {variables: "AWS_EC2_METADATA_DISABLED=", want: "MACHINE"},
+		"stray source":     {config: "[default]\nsource_profile = a\n", keys: "[default]\n" + mine, want: "MINE"},
+		"role and process": {config: "[default]\nrole_arn = r\nsource_profile = a\n" + process, keys: "[a]\n" + mine, want: "r of MINE"},
+		"odd values":       {config: "[default]\nmax_attempts =\nrequest_checksum_calculation = never\n" + mine, want: "MINE"},
+		"indented":         {keys: "[default]\n" + strings.ReplaceAll(mine, "aws_", "  aws_"), want: "MINE"},
+		"unused role":      {config: "[default]\n" + brokenRole, variables: "AWS_ACCESS_KEY_ID=ENV,AWS_SECRET_ACCESS_KEY=s", want: "ENV"},
+		"unused profile":   {variables: "AWS_PROFILE=job,AWS_ACCESS_KEY_ID=ENV,AWS_SECRET_ACCESS_KEY=s", want: "ENV"},
+		"broken role":      {config: "[default]\n" + brokenRole + mine, err: backend.ErrInvalid},
 		"none":             {err: backend.ErrDenied},
 		"refused":          {variables: container, err: backend.ErrDenied},
 		"throttled":        {variables: container + "/busy", err: backend.ErrUnavailable},
@@ -148,6 +157,10 @@ func TestEndpoint(t *testing.T) {
 		"file with the keys": {config: "[default]\nregion = x\n", keys: profile, want: "http://profile"},
 		"another service":    {config: profile + "sqs =\n  endpoint_url = http://sqs\n", want: "http://profile"},
 		"plugin":             {config: "[default]\ns3 =\n  signature_version = s3v4\n  endpoint_url = http://plugin\n", want: "http://plugin"},
+		"broken role":        {config: profile + brokenRole, want: "http://profile"},
+		"unknown session":    {config: profile + "sso_session = x\n", want: "http://profile"},
+		"half of the keys":   {config: "[default]\n", keys: profile + "aws_access_key_id = x\n", want: "http://profile"},
+		"role across files":  {config: "[default]\n[profile a]\n" + mine, keys: profile + "role_arn = r\nsource_profile = a\n", want: "http://profile"},
 		"turned off":         {config: profile + "ignore_configured_endpoint_urls = true\n", want: "s3.amazonaws.com"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -156,6 +169,21 @@ func TestEndpoint(t *testing.T) {
 				t.Errorf("%+v, want %s", got, tt.want)
 			}
 		})
+	}
+}
+
+// Earlier releases use such an endpoint. This test sends no request.
+func TestIgnoredEndpointIsReported(t *testing.T) {
+	configure(t, "", "", "AWS_IGNORE_CONFIGURED_ENDPOINT_URLS=true,AWS_ENDPOINT_URL=http://variable")
+	for options, want := range map[string]bool{"": true, "?endpoint=http://url": false} {
+		alert := false
+		b, err := Open("s3://k:s@b"+options, backend.Settings{Alert: func(string) { alert = true }})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if backend.Locate(b, "j"); alert != want {
+			t.Errorf("%q: alert %v", options, alert)
+		}
 	}
 }
 
