@@ -12,7 +12,6 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/internal/acquire"
 	"github.com/dlock/dlock/internal/held"
 	"github.com/dlock/dlock/internal/owner"
 	"github.com/dlock/dlock/internal/status"
@@ -54,9 +53,12 @@ func Examine(ctx context.Context, b backend.Backend, ttl time.Duration) []backen
 	return d.checks
 }
 
+// reachLimit allows for a slow connection, which a client may abandon once, or need twice.
+const reachLimit = 15 * time.Second
+
 // reach checks that the service answers and accepts this user.
 func (d *doctor) reach(ctx context.Context) bool {
-	brief, cancel := context.WithTimeout(ctx, acquire.AnswerLimit+d.b.Limits().Login)
+	brief, cancel := context.WithTimeout(ctx, reachLimit+d.b.Limits().Login)
 	defer cancel()
 	begun := time.Now()
 	_, err := d.b.Inspect(brief, probeName)
@@ -81,8 +83,8 @@ func (d *doctor) reach(ctx context.Context) bool {
 	return err == nil
 }
 
-// acquireLimit is far longer than a working service needs to grant a free lock.
-const acquireLimit = 10 * time.Second
+// acquireLimit is longer than a working service needs to grant a free lock, also over a slow new connection.
+const acquireLimit = 20 * time.Second
 
 // try takes, renews, hands over and releases the test lock.
 func (d *doctor) try(ctx context.Context) {

@@ -1,10 +1,14 @@
 package doctor
 
 import (
+	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/backend/backendtest/memorytest"
+	"github.com/dlock/dlock/backend/contend"
 )
 
 func TestCheckRoundTrip(t *testing.T) {
@@ -23,4 +27,29 @@ func TestCheckRoundTrip(t *testing.T) {
 			t.Errorf("%v of %v: %+v, want %s", c.longest, c.ttl, got, c.want)
 		}
 	}
+}
+
+// slowService needs three connections of 4 seconds for each new session.
+type slowService struct{ backend.Backend }
+
+func (slowService) connect(ctx context.Context) error { return contend.Sleep(ctx, 12*time.Second) }
+
+func (s slowService) Inspect(ctx context.Context, _ ...string) ([]backend.Status, error) {
+	return nil, s.connect(ctx)
+}
+
+func (s slowService) Acquire(ctx context.Context, req backend.Request) (backend.Hold, error) {
+	if err := s.connect(ctx); err != nil {
+		return nil, err
+	}
+	return s.Backend.Acquire(ctx, req)
+}
+
+func TestSlowConnection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		checks := Examine(t.Context(), slowService{new(memorytest.Server).Open("")}, 30*time.Second)
+		if last := checks[len(checks)-1]; last.Name != "hand-over" || last.Level != backend.OK {
+			t.Errorf("%+v", checks)
+		}
+	})
 }
