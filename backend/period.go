@@ -23,6 +23,6 @@ type PeriodStore interface {
 
 	// SwapPeriod stores text if the record is still old, as LoadPeriod returned it, and reports whether it did. Of
 	// several calls with the same old, at most one succeeds. After an error, the outcome is unknown. A service whose
-	// data expires keeps the record at least for keep. The caller holds the lock, possibly in a shared mode.
+	// data expires keeps the record at least for keep. Several callers may write at once, also without the lock.
 	SwapPeriod(ctx context.Context, name string, old PeriodRecord, text []byte, keep time.Duration) (bool, error)
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/file"
 	"github.com/dlock/dlock/internal/atomicfile"
+	"github.com/dlock/dlock/internal/schedule"
 	"github.com/dlock/dlock/internal/status"
 	"github.com/dlock/dlock/internal/terminal"
 	"github.com/dlock/dlock/internal/text"
@@ -148,7 +149,11 @@ func distinct(names []string) (list []string) {
 func (a *app) look(ctx context.Context, o *inspectOptions, b backend.Backend) status.Report {
 	ctx, cancel := context.WithTimeout(ctx, serviceLimit)
 	defer cancel()
-	return status.Look(ctx, b, a.settings.namespace, o.names...)
+	r := status.Look(ctx, b, a.settings.namespace, o.names...)
+	if len(o.names) == 0 {
+		r.Locks = slices.DeleteFunc(r.Locks, schedule.OnlySteps)
+	}
+	return r
 }
 
 // openInspected opens the lock service. With --path, it makes that path the only name.

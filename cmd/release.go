@@ -10,7 +10,6 @@ import (
 	"github.com/dlock/dlock/internal/acquire"
 )
 
-
 // releaseOptions are the options of dlock release.
 type releaseOptions struct {
 	tokenFlags
@@ -26,7 +25,7 @@ on the host of its script, which then goes on without the lock.
 
 With --force, take the lock away from its holder. If it has several, add a TOKEN:
 dlock inspect shows it, and its first characters are enough. A lock of dlock
-acquire is free at once, and a dlock run --token notices that within 3 seconds.
+acquire is free as soon as its steps of dlock run --token have been stopped.
 Any other dlock run stops its command first, and then releases the lock. That
 takes up to a third of its TTL, plus its --grace. In the same way, dlock acquire
 --pid stops its script. Use --wait to wait for that. With --now, the lock is

@@ -39,9 +39,7 @@ func (a *app) revoke(o *releaseOptions) error {
 		}
 		o.token.value = h.Token // the holder may change while the user thinks
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), serviceLimit)
-	defer cancel()
-	h, err := b.Revoke(acquire.AsRevoker(ctx, owner.Self(backend.Run, nil, "")), o.name, o.token.value, o.now)
+	h, err := a.takeAway(b, o)
 	if err != nil {
 		return a.tokenFailed(b, o.name, o.token.value, err)
 	}
@@ -53,6 +51,32 @@ func (a *app) revoke(o *releaseOptions) error {
 	return nil
 }
 
+// takeAway revokes the holder. Without --now, it waits for the steps of dlock run --token.
+func (a *app) takeAway(b backend.Backend, o *releaseOptions) (backend.Holder, error) {
+	ctx := acquire.AsRevoker(context.Background(), owner.Self(backend.Run, nil, ""))
+	if o.now {
+		ctx, cancel := context.WithTimeout(ctx, serviceLimit)
+		defer cancel()
+		return b.Revoke(ctx, o.name, o.token.value, true)
+	}
+	if o.wait > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeoutCause(ctx, time.Duration(o.wait), &exitError{
+			code: exitBusy, msg: fmt.Sprintf("not released within %v, since a step of dlock run --token still runs", &o.wait),
+			hint: "to free the lock when it has stopped: " + a.settings.next("release --force", o.name),
+		})
+		defer cancel()
+	}
+	return acquire.Revoke(ctx, b, o.name, o.token.value, acquire.StepProgress{
+		Stopping: func(limit time.Duration) {
+			a.ui.progress(o.name, "stopping a step of dlock run --token first. That may take up to %s", text.Short(limit))
+		},
+		Silent: func() {
+			a.ui.warn(o.name, "a step of dlock run --token has not reported its end. It has crashed, or may still be running")
+		},
+	})
+}
+
 // reportRevoked says what happens next. Without --wait it always does, since exit code 0 would suggest a free lock.
 func (a *app) reportRevoked(o *releaseOptions, h backend.Holder) {
 	say, who := a.ui.announce, status.DescribeOwner(h.Owner)
@@ -62,7 +86,7 @@ func (a *app) reportRevoked(o *releaseOptions, h backend.Holder) {
 	switch {
 	case h.Owner.MinHold:
 	case h.Owner.Kind != backend.Run:
-		a.ui.note(o.name, "free now. A step of dlock run --token is stopped within seconds, but the rest of its script is not")
+		a.ui.note(o.name, "free now. Of the script that took it, dlock stops only the steps of dlock run --token")
 	case o.now:
 		a.ui.advise(o.name, "free now, although the command of %s may still be running", who)
 	case owner.StateOf(h.Owner) == owner.Ended && !h.Owner.Watched: // the steps of a script may outlive it

@@ -14,7 +14,6 @@ import (
 	"github.com/dlock/dlock/runner"
 )
 
-
 const runExamples = `  dlock run nightly -- ./backup.sh          wait for the lock, then run
   dlock run -n nightly -- ./backup.sh       skip this run if the lock is busy
   dlock run -w 10m nightly -c 'tar czf /backup/etc.tgz /etc && sync'

@@ -15,7 +15,6 @@ import (
 	"github.com/dlock/dlock/runner"
 )
 
-
 // locksForRun returns the locks under which the command runs. The first one is NAME.
 func (a *app) locksForRun(b backend.Backend, o *runOptions, signals *runner.Signals, events *runEvents) ([]session.Lock, error) {
 	if o.token.value != "" {
@@ -89,7 +88,7 @@ func (a *app) borrow(b backend.Backend, o *runOptions, signals *runner.Signals, 
 		return nil, err
 	}
 	locks, err := keepExisting(o.name, signals, events, func(ctx context.Context) (backend.Hold, backend.Mode, error) {
-		return acquire.Borrow(ctx, b, o.name, o.token.value, ttl)
+		return acquire.Borrow(ctx, b, o.name, o.token.value, ttl, time.Duration(o.grace))
 	})
 	if errors.Is(err, backend.ErrRunning) {
 		return nil, &exitError{

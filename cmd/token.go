@@ -16,7 +16,6 @@ import (
 	"github.com/dlock/dlock/internal/status"
 )
 
-
 // longestToken is more than the length of any token, in bytes.
 const longestToken = 255
 

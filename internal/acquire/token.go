@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"time"
 
@@ -16,7 +17,7 @@ import (
 )
 
 // stepCheck is the longest time between two renewals of dlock run --token. The TTL of dlock acquire is often long, and
-// dlock release frees such a lock without waiting for a command.
+// dlock release --force waits for the next renewal.
 const stepCheck = 3 * time.Second
 
 // borrowLimit is how long a step waits for a service that is slow or down.
@@ -42,15 +43,22 @@ func lendable(h backend.Holder) bool {
 }
 
 // Borrow returns the lock that dlock acquire has taken with this token, and its mode. Its Release leaves the lock
-// taken. A positive ttl replaces the TTL. The errors are those of Backend.Attach.
-func Borrow(ctx context.Context, b backend.Backend, name, token string, ttl time.Duration) (hold backend.Hold, mode backend.Mode, err error) {
+// taken. A positive ttl replaces the TTL. The errors are those of Backend.Attach, or ErrRevoked.
+func Borrow(ctx context.Context, b backend.Backend, name, token string, ttl, grace time.Duration) (hold backend.Hold, mode backend.Mode, err error) {
 	ctx, cancel := context.WithTimeout(ctx, borrowLimit+b.Limits().Login)
 	defer cancel()
+	id := rand.Uint32()
 	err = contend.Retry(ctx, func(ctx context.Context) error {
 		h, err := HolderOf(ctx, b, name, token)
-		if err == nil {
-			mode = h.Mode
-			hold, err = share(ctx, b, name, h, ttl)
+		if err != nil {
+			return err
+		}
+		mode = h.Mode
+		borrow := func() (backend.Hold, error) { return share(ctx, b, name, h, ttl) }
+		if steps, ok := stepsOf(b, name, h); ok {
+			hold, err = beginStep(ctx, steps, id, grace, borrow)
+		} else {
+			hold, err = borrow()
 		}
 		return err
 	})

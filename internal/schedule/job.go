@@ -137,11 +137,7 @@ func (j *Job) update(ctx context.Context, limit time.Duration, e edit) error {
 }
 
 func (j *Job) updateOnce(ctx context.Context, e edit) error {
-	old, err := j.store.LoadPeriod(ctx, j.name)
-	if err != nil {
-		return err
-	}
-	rec, err := decode(old.Text)
+	old, rec, err := load(ctx, j.store, j.name)
 	if err != nil {
 		return err
 	}
@@ -153,12 +149,5 @@ func (j *Job) updateOnce(ctx context.Context, e edit) error {
 		return err
 	}
 	rec.Starts = starts
-	text, err := rec.encode()
-	if err != nil {
-		return err
-	}
-	if swapped, err := j.store.SwapPeriod(ctx, j.name, old, text, rec.lifetime()); swapped || err != nil {
-		return err
-	}
-	return fmt.Errorf("%w: others keep changing the record of --once-per", backend.ErrUnavailable)
+	return rec.swap(ctx, j.store, j.name, old)
 }

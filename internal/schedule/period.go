@@ -1,4 +1,5 @@
-// Package schedule decides whether a periodic job (dlock run --once-per) is due, and records its starts.
+// Package schedule decides whether a periodic job (dlock run --once-per) is due, and records its starts. The same
+// record lists the running steps of dlock run --token.
 package schedule
 
 import (

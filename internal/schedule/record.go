@@ -1,6 +1,7 @@
 package schedule
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -16,7 +17,8 @@ const version = 3
 // record is the text of a backend.PeriodRecord.
 type record struct {
 	Version int     `json:"version"`
-	Starts  []start `json:"starts"` // the newest first
+	Starts  []start `json:"starts"`          // the newest first
+	Steps   []step  `json:"steps,omitempty"` // likewise
 
 	unknown stored.Unknown
 }
@@ -53,6 +55,35 @@ func (s start) untracked() bool { return s.Length == 0 }
 
 func (s start) run(now time.Time) backend.LastRun {
 	return backend.LastRun{Host: s.Host, Ago: max(0, now.Sub(s.Started)), Result: s.Result, Tracked: !s.untracked()}
+}
+
+func load(ctx context.Context, store backend.PeriodStore, name string) (old backend.PeriodRecord, r record, err error) {
+	if old, err = store.LoadPeriod(ctx, name); err == nil {
+		r, err = decode(old.Text)
+	}
+	return old, r, err
+}
+
+// swap stores r in place of old. After a conflict, the error is retryable.
+func (r record) swap(ctx context.Context, store backend.PeriodStore, name string, old backend.PeriodRecord) error {
+	text, err := r.encode()
+	if err != nil {
+		return err
+	}
+	if swapped, err := store.SwapPeriod(ctx, name, old, text, r.lifetime()); swapped || err != nil {
+		return err
+	}
+	return fmt.Errorf("%w: others keep changing the record of --once-per", backend.ErrUnavailable)
+}
+
+// OnlySteps reports whether a service lists a free lock only because steps have run under it.
+func OnlySteps(s backend.Status) bool {
+	p := s.Period
+	if s.Period = nil; p == nil || s.Listed() || len(s.Problems) > 0 {
+		return false
+	}
+	r, err := decode(p.Text)
+	return err == nil && len(r.Starts) == 0
 }
 
 func decode(text []byte) (r record, err error) {
