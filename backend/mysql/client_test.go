@@ -51,7 +51,8 @@ func TestVersionsOptionFiles(t *testing.T) {
 	second := writeFile(t, included, "b.cnf", "[client]\ndatabase=e\n")
 	writeFile(t, included, "a.cnf", fmt.Sprintf("[client]\nport=%d\ndatabase=none\n", other.Port))
 	writeFile(t, included, "c.bak", "[client]\nuser=none\n")
-	base := fmt.Sprintf("[client]\nhost=127.0.0.1\nport=%d\nuser=ann\npassword=pw\ndatabase=d\n", one.Port)
+	// TestOptionFileAndURL has the files where [client] alone names a place, and another part contradicts it.
+	base := fmt.Sprintf("[mysql]\nhost=127.0.0.1\nport=%d\ndatabase=d\n[client]\nuser=ann\npassword=pw\n", one.Port)
 	const who = "SELECT CONCAT_WS(' ', @@port, CURRENT_USER(), DATABASE())"
 	for _, more := range []string{
 		"", "password = pw # changed in May\n; user=x\n  # user=y", "database=e#comment", "database = 'e' # it's quoted",
@@ -72,34 +73,46 @@ func TestVersionsOptionFiles(t *testing.T) {
 			}
 		}
 	}
-	if _, err := ask(t, "mysql:///?defaults-file="+writeFile(t, dir, "my.cnf", base+"user=odd\n"+`password=a #"\q;`), who); err != nil {
-		t.Errorf("a password that only earlier releases could read: %v", err)
+	for _, more := range []string{"user=odd\n" + `password=a #"\q;`, "[mysql]\nuser=none", "[mysql]\npassword=other"} {
+		if _, err := ask(t, "mysql:///?defaults-file="+writeFile(t, dir, "my.cnf", base+more), who); err != nil {
+			t.Errorf("%q, with which earlier releases log in: %v", more, err)
+		}
 	}
 }
 
 func TestOptionFileAndURL(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	path := writeFile(t, dir, "my.cnf", "[client]\nhost=other\nport=3307\nsocket=/s\ndatabase=app\n")
-	for host, want := range map[string]backend.Location{
-		"h:3306": {What: "server", Value: "h:3306", Source: "URL"},
-		"h":      {What: "server", Value: "h:3307", Source: "URL, port from " + path},
-		"":       {What: "server", Value: "other:3307", Source: path},
+	path, included := filepath.Join(dir, "my.cnf"), writeFile(t, dir, "more.cnf", "[client]\nport=3308\n")
+	for _, tt := range []struct{ url, more, place, warning string }{
+		{"h:3306/locks", "[mysql]\nhost=x\ndatabase=x", "h:3306 locks", ""},
+		{"h/locks", "", "h:3306 locks", "h:3307"},
+		{"h/locks", "port=3306", "h:3306 locks", ""},
+		{"h/locks", "port=x", "h:3306 locks", ""},
+		{"/locks", "", "other:3307 locks", ""},
+		{"/", "host=localhost", "/s app", ""},
+		{"/", "port=3308 # new", "other:3308 app", ""},
+		{"/", "port=0", "other:3306 app", ""},
+		{"/", "!include " + included, "other:3307 app", "other:3308"},
+		{"/", "host=\nprotocol=TCP", "/s app", "localhost:3307"},
+		{"h:1/", "[mysql]\ndatabase=shop", "h:1 app", "shop"},
 	} {
+		writeFile(t, dir, "my.cnf", "[client]\nhost=other\nport=3307\nsocket=/s\ndatabase=app\n"+tt.more)
 		w := &warnings{}
-		b, err := Open("mysql://"+host+"/locks?charset=utf8&defaults-file="+path, backend.Settings{Alert: w.add})
+		b, err := Open("mysql://"+tt.url+"?charset=utf8&defaults-file="+path, backend.Settings{Alert: w.add})
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := b.(backend.Locator).Locate("j"); got[0] != want || got[1].Value != "locks" || w.contain("another lock") != (host == "h") {
-			t.Errorf("%q: %v with warnings %q, want %v", host, got, w.list, want)
+		got := b.(backend.Locator).Locate("j")
+		if got[0].Value+" "+got[1].Value != tt.place || (got[0].Source == path) != (tt.url[0] == '/') || !w.contain(tt.warning) || tt.warning == "" && len(w.list) > 0 {
+			t.Errorf("%+v: %v with warnings %q", tt, got, w.list)
 		}
 	}
 	for text, says := range map[string]string{
 		"port=s3cret": "not a number", "ssl-mode=s3cret": "must be DISABLED", "tls-version=s3cret": "TLSv1.2", "!include " + path: "nested",
 		strings.Repeat("#", limited.ConfigFile): "too large",
 	} {
-		_, err := ParseURL("mysql://h/d?defaults-file=" + writeFile(t, dir, "my.cnf", "[client]\n"+text))
+		_, err := ParseURL("mysql:///d?defaults-file=" + writeFile(t, dir, "my.cnf", "[client]\nhost=h\n"+text))
 		if !errors.Is(err, backend.ErrInvalid) || !strings.Contains(err.Error(), says) || strings.Contains(err.Error(), "s3cret") {
 			t.Errorf("%.40q: %v, want %q", text, err, says)
 		}
@@ -122,6 +135,7 @@ func TestVersionsTLSModes(t *testing.T) {
 		{"ssl-mode=VERIFY_CA&server-name=x&ca=" + cert, "", encrypted}, {"ssl-mode=VERIFY_CA&ca=" + stranger, "", refused},
 		{"ssl-mode=VERIFY_IDENTITY&server-name=x&ca=" + cert, "", refused}, {"ssl-mode=REQUIRED&ssl-ca=" + stranger, "", refused},
 		{"", "ssl-ca=" + cert, encrypted}, {"", "ssl-ca=" + stranger, refused},
+		{"tls-version=TLSv1.0", "", plain}, // the handshake fails
 	} {
 		file := writeFile(t, dir, "my.cnf", "[client]\n"+tt.file)
 		got, err := ask(t, server.URL("d")+"?defaults-file="+file+"&"+tt.options, "SHOW SESSION STATUS LIKE 'Ssl_version'")

@@ -5,6 +5,7 @@ import (
 	"context"
 	"database/sql/driver"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"net"
 	"strconv"
@@ -68,9 +69,11 @@ func (b *Backend) connectOnce(ctx context.Context) (*session, error) {
 		config.TLS = nil // the server offers only versions or certificates that Go does not accept
 		s, err = b.logIn(ctx, config)
 	}
-	if literal := b.login.Load().literalPassword; number(err) == wrongPassword && literal != "" {
-		config.Passwd = literal
-		s, err = b.logIn(ctx, config)
+	if plain := b.login.Load().plainLogin; err != nil && plain.user != "" && errors.Is(b.translate(err), backend.ErrDenied) {
+		config.User, config.Passwd = plain.user, plain.password
+		if second, failed := b.logIn(ctx, config); number(failed) != wrongPassword {
+			s, err = second, failed
+		}
 	}
 	if err != nil {
 		return nil, b.translate(err)

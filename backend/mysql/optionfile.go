@@ -18,9 +18,9 @@ type optionFile struct {
 	path   string
 	values map[string]string // by names in lower case and with hyphens; "" for an option without a value
 
-	// literalPassword is the password with its "#" and "\", if that differs. Earlier releases read it so, and such
-	// files must keep working.
-	literalPassword string
+	// plain is what earlier releases read, and such files must keep working: only [client] and [client-mariadb], without
+	// includes, escapes and comments after a value.
+	plain map[string]string
 }
 
 // clientGroups are the groups that the clients of MySQL and MariaDB read.
@@ -31,7 +31,7 @@ const maxIncludeDepth = 10
 
 // readOptionFile reads an option file, or nothing if path is empty. Errors contain no values, since one may be a password.
 func readOptionFile(path string) (f optionFile, err error) {
-	f = optionFile{path: path, values: map[string]string{}}
+	f = optionFile{path: path, values: map[string]string{}, plain: map[string]string{}}
 	if path != "" {
 		err = f.read(path, 0)
 	}
@@ -49,7 +49,7 @@ func (f *optionFile) read(path string, depth int) error {
 	if err != nil {
 		return err
 	}
-	forClient := false
+	forClient, plain := false, false
 	for line := range strings.Lines(string(text)) {
 		switch line = strings.TrimSpace(line); {
 		case line == "", line[0] == '#', line[0] == ';':
@@ -62,8 +62,12 @@ func (f *optionFile) read(path string, depth int) error {
 		case line[0] == '[':
 			group, _, _ := strings.Cut(line[1:], "]")
 			forClient = slices.Contains(clientGroups, strings.ToLower(strings.TrimSpace(group)))
+			plain = depth == 0 && slices.Contains([]string{"client", "client-mariadb"}, strings.Trim(line, "[] \t"))
 		case forClient:
 			f.set(line)
+			if name, value, _ := strings.Cut(line, "="); plain {
+				f.plain[strings.TrimSpace(name)] = unquote(value)
+			}
 		}
 	}
 	return nil
@@ -93,14 +97,8 @@ func (f *optionFile) set(line string) {
 	if strings.Contains(value, `\`) {
 		value = strings.NewReplacer(`\n`, "\n", `\t`, "\t", `\r`, "\r", `\b`, "\b", `\s`, " ", `\"`, `"`, `\'`, `'`, `\\`, `\`).Replace(value)
 	}
-	switch prefix, rest, _ := strings.Cut(name, "-"); {
-	case prefix == "skip" || prefix == "disable":
+	if prefix, rest, _ := strings.Cut(name, "-"); prefix == "skip" || prefix == "disable" {
 		name, value = rest, "0"
-	case name == "password":
-		_, literal, _ := strings.Cut(line, "=")
-		if f.literalPassword = unquote(literal); f.literalPassword == value {
-			f.literalPassword = ""
-		}
 	}
 	f.values[name] = value
 }

@@ -41,14 +41,16 @@ type Options struct {
 
 	Warn func(msg string) // receives warnings about the server; may be nil
 
-	preferredTLS    *tls.Config // used if TLS is nil and the server offers it
-	cleartext       bool        // the server may ask for the password itself
-	literalPassword string      // tried after Password, see optionFile
+	preferredTLS *tls.Config // used if TLS is nil and the server offers it
+	cleartext    bool        // the server may ask for the password itself
+	plainLogin   account     // tried after Username and Password, see optionFile.plain
 
 	serverFrom, databaseFrom string   // the option file, if the URL does not name them
 	doubts                   []string // warnings about the settings
 	alert                    func(msg string)
 }
+
+type account struct{ user, password string }
 
 // schemes lists the URLs of this service. No option is passed to the client library:
 // clientFoundRows, for example, would make every busy lock look free.
@@ -86,12 +88,13 @@ func ParseURL(raw string) (Options, error) {
 	if err != nil {
 		return Options{}, backend.InvalidURL("?defaults-file: %v", err)
 	}
+	user, password := cmp.Or(a.User, a.Options["user"]), cmp.Or(a.Password, a.Options["password"])
 	o := Options{
-		Username: cmp.Or(a.User, a.Options["user"], file.values["user"]), Password: cmp.Or(a.Password, a.Options["password"]),
+		Username: cmp.Or(user, file.values["user"]), Password: cmp.Or(password, file.values["password"]),
 		Database: strings.TrimPrefix(a.Path, "/"), Socket: cmp.Or(a.Options["socket"], a.Options["unix_socket"]),
 	}
-	if o.Password == "" {
-		o.Password, o.literalPassword = file.values["password"], file.literalPassword
+	if plain := (account{cmp.Or(user, file.plain["user"]), cmp.Or(password, file.plain["password"])}); plain != (account{o.Username, o.Password}) {
+		o.plainLogin = plain
 	}
 	if o.Database == "" {
 		o.Database, o.databaseFrom = file.values["database"], file.path
@@ -99,6 +102,7 @@ func ParseURL(raw string) (Options, error) {
 	if err := o.setServer(raw, a, file); err != nil {
 		return o, err
 	}
+	o.keepPlace(file)
 	if o.Database == "" || strings.Contains(o.Database, "/") {
 		return o, backend.InvalidURL("it must name one database, as in %s. Write a / in a password as %%2F", schemes[0].Form)
 	}
@@ -108,13 +112,12 @@ func ParseURL(raw string) (Options, error) {
 	return o, o.setMode(a.Options)
 }
 
-// setServer chooses the server as the mysql client does. The option file only adds what the URL leaves out.
+// setServer chooses the server of the URL, or else the one that the mysql client reads from the option file.
 func (o *Options) setServer(raw string, a backend.Address, file optionFile) error {
 	scheme := schemes[0]
 	if port := file.values["port"]; port != "" && port != "0" {
 		scheme.Port = port
 	}
-	badPort := backend.InvalidURL("?defaults-file: the port in %s is not a number up to 65535", file.path)
 	host, socket := file.values["host"], file.values["socket"]
 	tcp := strings.EqualFold(file.values["protocol"], "tcp")
 	switch {
@@ -122,13 +125,9 @@ func (o *Options) setServer(raw string, a backend.Address, file optionFile) erro
 		return backend.InvalidURL("a host and ?socket exclude each other")
 	case o.Socket != "":
 	case len(a.Hosts) > 0:
-		completed, err := backend.ParseAddress(raw, []backend.Scheme{scheme})
-		if err != nil {
-			return badPort
-		}
-		if o.Addr = completed.Hosts[0]; o.Addr != a.Hosts[0] {
-			o.serverFrom = "URL, port from " + file.path
-			o.doubts = append(o.doubts, fmt.Sprintf("the port comes from %s, so other hosts may use another lock. Write %s in the URL", file.path, o.Addr))
+		o.Addr = a.Hosts[0]
+		if client, err := backend.ParseAddress(raw, []backend.Scheme{scheme}); err == nil && client.Hosts[0] != o.Addr {
+			o.doubtPlace(file, client.Hosts[0], o.Addr)
 		}
 	case socket != "" && !tcp && cmp.Or(host, "localhost") == "localhost":
 		o.Socket, o.serverFrom = socket, file.path
@@ -136,11 +135,40 @@ func (o *Options) setServer(raw string, a backend.Address, file optionFile) erro
 		return backend.InvalidURL("it names no host. Expected %s", scheme.Form)
 	default:
 		if _, err := strconv.ParseUint(scheme.Port, 10, 16); err != nil {
-			return badPort
+			return backend.InvalidURL("?defaults-file: the port in %s is not a number up to 65535", file.path)
 		}
 		o.Addr, o.serverFrom = net.JoinHostPort(cmp.Or(host, "localhost"), scheme.Port), file.path
 	}
 	return nil
+}
+
+// keepPlace leaves the lock where earlier releases have it, if they find another server or database in the file.
+func (o *Options) keepPlace(file optionFile) {
+	addr, socket, database := o.Addr, o.Socket, o.Database
+	if o.databaseFrom != "" {
+		database = file.plain["database"]
+	}
+	switch host := file.plain["host"]; {
+	case o.serverFrom == "", host == "localhost" && o.Socket != "": // that host means the socket
+	case host == "":
+		addr, socket = "", file.plain["socket"]
+	default:
+		addr, socket = net.JoinHostPort(host, cmp.Or(file.plain["port"], schemes[0].Port)), ""
+	}
+	if addr+socket == "" || database == "" || strings.Contains(addr+socket+database, "#") || strings.HasSuffix(addr, ":0") {
+		return // they cannot use this file
+	}
+	if addr != o.Addr || socket != o.Socket {
+		o.doubtPlace(file, cmp.Or(o.Addr, o.Socket), cmp.Or(addr, socket))
+	}
+	if database != o.Database {
+		o.doubtPlace(file, "the database "+o.Database, database)
+	}
+	o.Addr, o.Socket, o.Database = addr, socket, database
+}
+
+func (o *Options) doubtPlace(file optionFile, client, own string) {
+	o.doubts = append(o.doubts, fmt.Sprintf("%s leads the mysql client to %s, but dlock uses %s. Write the one that you mean in the URL", file.path, client, own))
 }
 
 // setMode parses the options mode and cas. Only mode=pessimistic makes a difference.
