@@ -122,7 +122,7 @@ func (o Options) logIn(ctx context.Context, config pgconn.Config, host pq.Config
 	}
 	conn, err := try(config, mode != pq.SSLModeDisable && mode != pq.SSLModeAllow)
 	switch rejected := code(err) == wrongUser; {
-	case mode == pq.SSLModeAllow && rejected:
+	case mode == pq.SSLModeAllow && (rejected || code(err) == protocolViolation && !refused(err)):
 		return try(config, true)
 	case mode == pq.SSLModePrefer && (encrypted && rejected || errors.Is(err, errTLS)):
 		return try(config, false)

@@ -29,6 +29,7 @@ const (
 	terminated            = "57P01"
 	noPrimaryKey          = "42P10"
 	wrongUser             = "28000"
+	protocolViolation     = "08P01" // PgBouncer has no other code
 )
 
 const readOnly = "%s is read-only, such as a standby. Name the primary, or all servers: postgres://HOST1,HOST2/DATABASE"
@@ -121,4 +122,8 @@ func code(err error) string {
 }
 
 // refused reports whether the server did not accept the user name, the password or the certificate.
-func refused(err error) bool { return code(err) == wrongPassword || code(err) == wrongUser }
+func refused(err error) bool {
+	answer, ok := errors.AsType[*pgconn.PgError](err)
+	return ok && (answer.Code == wrongPassword || answer.Code == wrongUser ||
+		answer.Code == protocolViolation && strings.Contains(answer.Message, "authentication failed"))
+}

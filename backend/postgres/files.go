@@ -1,7 +1,6 @@
 package postgres
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
 	"os"
@@ -64,16 +63,20 @@ func parseService(text, name, path string) (s settings, err error) {
 	for i, line := range strings.Split(text, "\n") {
 		line = strings.TrimSpace(line)
 		key, value, found := strings.Cut(line, "=")
-		switch key = strings.TrimSpace(key); {
+		header, _, _ := strings.Cut(line, "]")
+		switch key, value = strings.TrimSpace(key), strings.TrimSpace(value); {
 		case strings.HasPrefix(line, "[") && s != nil:
 			return s, nil
-		case strings.HasPrefix(line, "["+name+"]"):
+		case strings.HasPrefix(header, "[") && strings.TrimSpace(header[1:]) == name:
 			s = settings{}
 		case s == nil, line == "", line[0] == '#', slices.Contains(ignoredParameters, key):
 		case !found || !slices.ContainsFunc(parameters, func(p parameter) bool { return p.name == key }):
 			return nil, backend.InvalidURL("line %d of %s is not NAME=VALUE with a parameter of psql", i+1, path)
+		case s.has(key) && s.get(key) != value && slices.Contains([]string{"host", "hostaddr", "port", "dbname"}, key):
+			// Earlier releases have their locks there.
+			s[key] = setting{value, path, comesFrom(key, value, fmt.Sprintf("line %d of %s, which psql ignores as a repetition", i+1, path))}
 		default:
-			s.add(key, strings.TrimSpace(value), path)
+			s.add(key, value, path)
 		}
 	}
 	return s, nil
@@ -111,7 +114,9 @@ func storedPassword(path string, host pq.ConfigMultihost, database, user string)
 	if err != nil {
 		return "", err
 	}
-	file, err := pgpassfile.ParsePassfile(bytes.NewReader(text))
+	// For psql, a backslash escapes any character. Package pgpassfile knows only these two.
+	escaped := strings.NewReplacer(`\\`, `\\`, `\:`, `\:`, `\`, "").Replace(string(text))
+	file, err := pgpassfile.ParsePassfile(strings.NewReader(escaped))
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", path, err)
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net"
+	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -105,19 +106,33 @@ func urlSettings(raw string, a backend.Address) (settings, error) {
 	var hosts, ports []string
 	for _, addr := range a.Hosts {
 		host, port, _ := net.SplitHostPort(addr)
+		if !slices.Contains(other.Hosts, addr) { // the URL leaves it out
+			port = ""
+		}
 		hosts, ports = append(hosts, host), append(ports, port)
 	}
 	if len(hosts) > 0 && s.has("host") && !(slices.Equal(hosts, []string{"localhost"}) && isSocket(s.get("host"))) {
 		return nil, backend.InvalidURL("a host and ?host exclude each other")
 	}
 	s.add("host", strings.Join(hosts, ","), fromURL)
-	if slices.ContainsFunc(a.Hosts, func(addr string) bool { return slices.Contains(other.Hosts, addr) }) { // it names a port
+	if cmp.Or(ports...) != "" {
+		if port := cmp.Or(os.Getenv("PGPORT"), defaultPort); slices.Contains(ports, "") && port != defaultPort && isPort(port) {
+			for i := range ports {
+				ports[i] = cmp.Or(ports[i], port)
+			}
+			s.addDoubtful("port", strings.Join(ports, ","), "PGPORT", comesFrom("port", port, "PGPORT"))
+		}
 		s.add("port", strings.Join(ports, ","), fromURL)
 	}
 	s.add("dbname", strings.TrimPrefix(a.Path, "/"), fromURL)
 	s.add("user", a.User, fromURL)
 	s.add("password", a.Password, fromURL)
 	return s, s.translateTLS(strings.HasPrefix(strings.ToLower(raw), "jdbc:"))
+}
+
+func isPort(s string) bool {
+	n, err := strconv.ParseUint(s, 10, 16)
+	return err == nil && n > 0
 }
 
 // hosts returns all servers, in order.

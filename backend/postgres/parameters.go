@@ -83,7 +83,7 @@ func (p parameter) accepts(value string) bool {
 func (s settings) translateTLS(jdbc bool) error {
 	switch s.get("sslaccept") {
 	case "strict":
-		s["sslmode"] = setting{"verify-full", fromURL}
+		s["sslmode"] = setting{value: "verify-full", source: fromURL}
 	case "", "accept_invalid_certs":
 	default:
 		return backend.InvalidURL("?sslaccept must be strict or accept_invalid_certs")

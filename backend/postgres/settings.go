@@ -17,6 +17,7 @@ type settings map[string]setting
 type setting struct {
 	value  string
 	source string // fromURL, a file or a variable
+	doubt  string // a warning for the case that this value is used
 }
 
 const fromURL = "URL"
@@ -26,16 +27,18 @@ func (s settings) has(name string) bool      { return s[name].value != "" }
 func (s settings) source(name string) string { return cmp.Or(s[name].source, "default") }
 
 // add sets a parameter that has no value yet.
-func (s settings) add(name, value, source string) {
+func (s settings) add(name, value, source string) { s.addDoubtful(name, value, source, "") }
+
+func (s settings) addDoubtful(name, value, source, doubt string) {
 	if value != "" && !s.has(name) {
-		s[name] = setting{value, source}
+		s[name] = setting{value, source, doubt}
 	}
 }
 
 // addAll adds the settings of a source with less precedence.
 func (s settings) addAll(other settings) {
 	for name, v := range other {
-		s.add(name, v.value, v.source)
+		s.addDoubtful(name, v.value, v.source, v.doubt)
 	}
 }
 
@@ -65,10 +68,13 @@ func (s settings) complete() (doubts []string, err error) {
 		case p.name == "port" && own.namesServer() && strings.Contains(v.value, ","): // of the job's own hosts
 		case p.use == unsupported && !p.accepts(v.value):
 			doubts = append(doubts, fmt.Sprintf("%s sets %s, which dlock cannot enforce for its own connection", v.source, p.name))
-		case p.name == "options":
+		case p.name == "options" && strings.Contains(strings.ReplaceAll(strings.ToLower(v.value), "-", "_"), "read_only"): // a pooler may refuse it
 			s.add(p.name, v.value+" -c default_transaction_read_only=off", v.source)
 		default:
 			s[p.name] = v
+		}
+		if doubt := s[p.name].doubt; doubt != "" {
+			doubts = append(doubts, doubt)
 		}
 	}
 	if !s.has("user") {
@@ -112,7 +118,7 @@ func (s settings) environment() (settings, error) {
 func (s settings) movedFrom(own settings) (doubts []string) {
 	warn := func(what, name string) {
 		if own.namesServer() && !own.has(name) {
-			doubts = append(doubts, fmt.Sprintf("the %s %q comes from %s, so other jobs may use another lock. Write it in the URL", what, s.get(name), s.source(name)))
+			doubts = append(doubts, comesFrom(what, s.get(name), s.source(name)))
 		}
 	}
 	if s.has("port") && s.get("port") != defaultPort {
@@ -124,4 +130,8 @@ func (s settings) movedFrom(own settings) (doubts []string) {
 		warn("database", "user")
 	}
 	return doubts
+}
+
+func comesFrom(what, value, source string) string {
+	return fmt.Sprintf("the %s %q comes from %s, so other jobs may use another lock. Write it in the URL", what, value, source)
 }

@@ -58,8 +58,8 @@ func TestVersionsPsql(t *testing.T) {
 	two.Do("CREATE ROLE ann LOGIN PASSWORD 'second'")
 	fill := strings.NewReplacer("ONE", fmt.Sprint(one.Port), "TWO", fmt.Sprint(two.Port), "DOWN", fmt.Sprint(daemon.FreePort(t)), "DIR", two.Dir).Replace
 	files, fromWindows := map[string]string{
-		".pgpass":          fill("# comment\n127.0.0.1:ONE:*:ann:first\n*:TWO:*:ann:second\n*:*:d:bob:" + `a\:b\\c` + "\n"),
-		".pg_service.conf": fill("[broken]\nnonsense\n\n[own]\n# comment\nhost=127.0.0.1\nport=TWO\nuser=ann\ndbname=postgres\ndbname=d\nkeepalives_idle=60\n"),
+		".pgpass":          fill("# comment\n127.0.0.1:ONE:*:ann:first\n*:TWO:*:ann:second\n*:*:d:bob:" + `\a\:b\\c` + "\n"),
+		".pg_service.conf": fill("[broken]\nnonsense\n\n[own]\n# comment\nhost=127.0.0.1\nport=TWO\nuser=ann\nuser=none\ndbname=postgres\nkeepalives_idle=60\n"),
 		"pg_service.conf":  fill("[own]\nuser=none\n[system]\nhost=127.0.0.1\nport=ONE\nuser=bob\ndbname=d\n"),
 	}, map[string]string{}
 	for name, text := range files {
@@ -99,7 +99,7 @@ func TestVersionsPsql(t *testing.T) {
 }
 
 func TestURLDecides(t *testing.T) {
-	files := map[string]string{".pg_service.conf": "[shop]\nhost=shop\nport=6000\ndbname=app\n[bad]\npassword s3cret\n"}
+	files := map[string]string{".pg_service.conf": "[shop]\nhost=shop\nport=6000\ndbname=app\n[bad]\npassword s3cret\n[ twice ]\ndbname=a\ndbname=b\n"}
 	for _, tt := range []struct{ url, variables, place, says string }{
 		{"u@h/d", "PGHOST=a,b PGPORT=1,2 PGHOSTADDR=127.0.0.9 PGDATABASE=app PGGSSENCMODE=disable", "h:5432 d", ""},
 		{"u@h/d?pgbouncer=true&pool=5", "PGSERVICE=shop", "h:5432 d", ""},
@@ -107,6 +107,10 @@ func TestURLDecides(t *testing.T) {
 		{"h/d", "PGSERVICE=shop", "h:5432 d", ""},
 		{"u@h:5432/d", "PGPORT=x", "h:5432 d", ""},
 		{"u@h/d", "PGPORT=6000", "h:6000 d", "PGPORT"},
+		{"u@h:1,i/d", "PGPORT=6000", "h:1,i:6000 d", "PGPORT"},
+		{"u@h,i:1/d", "PGPORT=2,3", "h:5432,i:1 d", ""},
+		{"u@h?service=twice", "", "h:5432 b", "line 9"},
+		{"u@h/d?service=twice", "", "h:5432 d", ""},
 		{"u@h", "PGDATABASE=app", "h:5432 app", "PGDATABASE"},
 		{"h", "PGUSER=ann", "h:5432 ann", "PGUSER"},
 		{"u@h/d", "PGSSLCRL=/crl", "h:5432 d", "cannot enforce"},
@@ -125,6 +129,27 @@ func TestURLDecides(t *testing.T) {
 		}
 		if place != tt.place || !strings.Contains(said, tt.says) || tt.says == "" && said != "" || strings.Contains(said, "s3cret") {
 			t.Errorf("%+v: the lock is at %q, and dlock says %q", tt, place, said)
+		}
+	}
+}
+
+// TestJobOptions checks that dlock adds to PGOPTIONS only if the job is read-only.
+func TestJobOptions(t *testing.T) {
+	for options, added := range map[string]string{"--timezone=UTC": "", "--default-transaction-read-only=on": " -c default_transaction_read_only=off"} {
+		setEnvironment(t, "PGOPTIONS="+options, nil)
+		if o, err := ParseURL("postgres://u@/d"); err != nil || o.Server.Options != options+added {
+			t.Errorf("%s: %q, %v", options, o.Server.Options, err)
+		}
+	}
+}
+
+// TestLoginAtPgBouncer needs a second try for TLS, and another one for the password.
+func TestLoginAtPgBouncer(t *testing.T) {
+	bouncer := postgrestest.Start(t).TLSBouncer(t)
+	setEnvironment(t, "PGPASSWORD=other", map[string]string{".pgpass": "*:*:*:*:" + postgrestest.Password})
+	for _, mode := range []string{"allow", "prefer"} {
+		if _, err := ask(t, use(t, "postgres://"+postgrestest.User+"@"+bouncer.Addr()+"/d?sslmode="+mode), who); err != nil {
+			t.Errorf("%s: %v", mode, err)
 		}
 	}
 }

@@ -24,6 +24,25 @@ type Bouncer struct {
 // Bouncer starts a PgBouncer for all databases of the server. It shares few connections among its clients.
 func (s *Server) Bouncer(t testing.TB) *Bouncer {
 	t.Helper()
+	return s.bouncer(t, "")
+}
+
+// TLSBouncer is like Bouncer, but its clients must use TLS.
+func (s *Server) TLSBouncer(t testing.TB) *Bouncer {
+	t.Helper()
+	files := dir(t)
+	cert, key := filepath.Join(files, "cert"), filepath.Join(files, "key")
+	daemon.Certificate(t, cert, key)
+	for _, path := range []string{cert, key} {
+		if err := os.Chmod(path, 0o644); err != nil { // PgBouncer may run as another user
+			t.Fatal(err)
+		}
+	}
+	return s.bouncer(t, fmt.Sprintf("client_tls_sslmode = require\nclient_tls_cert_file = %s\nclient_tls_key_file = %s\n", cert, key))
+}
+
+func (s *Server) bouncer(t testing.TB, more string) *Bouncer {
+	t.Helper()
 	b := &Bouncer{Port: daemon.FreePort(t), t: t, dir: dir(t)}
 	settings := fmt.Sprintf(`[databases]
 * = host=127.0.0.1 port=%d
@@ -37,7 +56,7 @@ pool_mode = transaction
 default_pool_size = 5
 max_client_conn = 2000
 `, s.Port, b.Port, b.file("users"))
-	for name, text := range map[string]string{"settings": settings, "users": fmt.Sprintf("%q %q\n", User, Password)} {
+	for name, text := range map[string]string{"settings": settings + more, "users": fmt.Sprintf("%q %q\n", User, Password)} {
 		if err := os.WriteFile(b.file(name), []byte(text), 0o644); err != nil {
 			t.Fatal(err)
 		}
