@@ -52,14 +52,17 @@ func (c *Command) Join(p proc.Process) error {
 // Leave makes Wait return and leaves Spec.Process alone, unless it is being stopped.
 func (c *Command) Leave() { _ = c.ask((*script).leave) }
 
-// TryLeave is like Leave. It returns ErrInUse and changes nothing while a dlock that has joined still runs. It returns
-// ErrEnding if it comes too late.
+// TryLeave is like Leave. It returns ErrInUse and changes nothing while a process that has joined still runs, other than
+// a subshell. It returns ErrEnding if it comes too late.
 func (c *Command) TryLeave() error {
 	return c.ask(func(s *script) error {
 		s.reap()
 		for _, other := range s.joined {
-			if other.isRun {
+			switch {
+			case other.isRun:
 				return fmt.Errorf("%w by dlock run (pid %d)", ErrInUse, other.PID)
+			case !other.subshell && other.PID != s.first.PID: // an inner script, or a run that /proc hides
+				return fmt.Errorf("%w by process %d, which shares it with --reentrant or --token", ErrInUse, other.PID)
 			}
 		}
 		return s.leave()

@@ -16,9 +16,10 @@ import (
 // waits for the steps that it leaves running.
 type subject struct {
 	handle
-	script proc.Process // Spec.Process
-	tree   processTree
-	isRun  bool // it is a dlock
+	script   proc.Process // Spec.Process
+	tree     processTree
+	isRun    bool // it is a dlock
+	subshell bool
 
 	// What the process was last seen with:
 	children  map[int]uint64   // the start of each child, by PID
@@ -41,6 +42,7 @@ func newSubject(p, script proc.Process) (*subject, bool) {
 		return nil, false
 	}
 	s := &subject{handle: h, script: script, tree: newTree(p, os.Getpid()), children: map[int]uint64{}, readsNull: p.ReadsNull()}
+	s.subshell = p.Forked()
 	if s.isRun = isNested(p); !s.isRun && proc.ReadTag(p.PID) != p.Tag() { // otherwise its descendants get its own tag
 		s.tree.tag = script.Tag()
 		proc.SetTag(p.PID, s.tree.tag)
