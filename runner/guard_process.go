@@ -164,7 +164,7 @@ func (w *guardProcess) obey(o orders) {
 	w.orders = o
 	if o.tree {
 		if w.tree.members == nil {
-			w.tree = newTree(proc.Process{PID: o.pid, Start: o.start}, o.parent)
+			w.tree = newTree(proc.Process{PID: o.pid, Start: o.start}, o.parent, o.since)
 		}
 		w.tree.remember(o.known.processes()...)
 		w.tree.follow() // remembers the new processes, whose parents may end

@@ -24,7 +24,7 @@ type script struct {
 
 func (s *script) start() error {
 	p := s.spec.Process
-	if err := s.prepareGuard(orders{parent: os.Getpid(), tree: true, pid: p.PID, start: p.Start, since: p.Start}); err != nil {
+	if err := s.prepareGuard(orders{parent: os.Getpid(), tree: true, pid: p.PID, start: p.Start}); err != nil {
 		return err
 	}
 	var alive bool

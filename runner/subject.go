@@ -41,8 +41,8 @@ func newSubject(p, script proc.Process) (*subject, bool) {
 	if !alive {
 		return nil, false
 	}
-	s := &subject{handle: h, script: script, tree: newTree(p, os.Getpid()), children: map[int]uint64{}, readsNull: p.ReadsNull()}
-	s.subshell = p.Forked()
+	s := &subject{handle: h, script: script, subshell: p.Forked(), children: map[int]uint64{}, readsNull: p.ReadsNull()}
+	s.tree = newTree(p, os.Getpid(), ticks(boottime.Now()))
 	if s.isRun = isNested(p); !s.isRun && proc.ReadTag(p.PID) != p.Tag() { // otherwise its descendants get its own tag
 		s.tree.tag = script.Tag()
 		proc.SetTag(p.PID, s.tree.tag)

@@ -33,9 +33,10 @@ type processTree struct {
 	allowForks func()               // undoes forbidForks for the root, or nil
 }
 
-func newTree(root proc.Process, keeper int) processTree {
+// newTree ignores orphans from before since. They may have the tag from an earlier lock of the root.
+func newTree(root proc.Process, keeper int, since uint64) processTree {
 	t := processTree{members: map[int]proc.Process{root.PID: root}, keeper: keeper, root: root, ancestors: map[int]proc.Process{}}
-	t.tag, t.reapers = root.Tag(), proc.Ancestors(root.PID)
+	t.tag, t.since, t.reapers = root.Tag(), since, proc.Ancestors(root.PID)
 	t.findAncestors()
 	return t
 }
