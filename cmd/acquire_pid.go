@@ -178,7 +178,7 @@ func (a *app) keepLock(o *acquireOptions, link *background.Link, signals *runner
 				return &exitError{code: exitUnavailable, msg: fmt.Sprintf("cannot print the token, so the lock was released: %v", err)}
 			}
 			a.ui.flush()
-			a.ui.out = link.Stderr()
+			a.ui.out = link.Stderr(time.Duration(o.grace))
 			return link.Detach(0)
 		},
 	}, events)

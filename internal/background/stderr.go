@@ -12,15 +12,16 @@ import (
 	"github.com/dlock/dlock/internal/proc"
 )
 
-// Stderr returns a writer for the standard error of the process. Call it before Detach.
-func (l *Link) Stderr() io.Writer {
+// Stderr returns a writer for the standard error of the process. Call it before Detach. grace is the time from SIGTERM to
+// SIGKILL.
+func (l *Link) Stderr(grace time.Duration) io.Writer {
 	s := &stderr{link: l}
 	if !s.isCurrent(os.Stderr) {
 		return s
 	}
 	if fd, err := unix.FcntlInt(2, unix.F_DUPFD_CLOEXEC, 0); err == nil {
 		s.shared = os.NewFile(uintptr(fd), "standard error")
-		go s.dropShared()
+		go s.dropShared(grace)
 	}
 	return s
 }
@@ -42,18 +43,23 @@ func (s *stderr) isCurrent(f *os.File) bool {
 }
 
 // dropShared closes the copy soon after the process has closed its own, so that nobody waits for the end of a pipe. If the
-// process has ended after a message, more messages about its steps may follow, and the copy stays.
-func (s *stderr) dropShared() {
+// process has ended after a message, more messages about its steps may follow within grace. The copy must not stay
+// longer: a reader such as tee may be one of the steps that keep the lock.
+func (s *stderr) dropShared(grace time.Duration) {
 	for s.isCurrent(s.shared) {
 		time.Sleep(time.Second)
 	}
 	time.Sleep(time.Second) // the first message may be on its way
 	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.link.Alive() || !s.written {
-		s.shared.Close()
-		s.shared = nil
+	written := s.written
+	s.mu.Unlock()
+	if written && !s.link.Alive() {
+		time.Sleep(grace)
 	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.shared.Close()
+	s.shared = nil
 }
 
 // Write implements io.Writer.
