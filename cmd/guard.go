@@ -16,6 +16,6 @@ func (a *app) startGuard(lock string) *runner.Guard {
 		_, afterTime, _ := strings.Cut(jsonLine("error", lock, msg), ",")
 		line = `{"time":"` + runner.MessageTime + `",` + afterTime
 	}
-	guard.SetMessage(line)
+	guard.SetMessage(line, a.ui.terminal || a.ui.verbose || a.ui.ci)
 	return guard
 }

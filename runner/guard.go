@@ -36,6 +36,7 @@ type Guard struct {
 	inherited       inherited
 	stayInSession   bool   // the guard process gets a group of its own, but no session
 	message         string // from SetMessage
+	verbose         bool   // from SetMessage
 	prepared        chan struct{}
 	prepareErr      error // valid once prepared is closed
 
@@ -87,8 +88,9 @@ func (g *Guard) Await() error {
 const MessageTime = "\x00"
 
 // SetMessage sets a line that the guard process writes to standard error if it kills the command after the death of this
-// process. Call it before Start, from the same goroutine.
-func (g *Guard) SetMessage(line string) { g.message = line }
+// process. Without verbose, it omits the line if it kills only the process that Start has started. Call it before Start,
+// from the same goroutine.
+func (g *Guard) SetMessage(line string, verbose bool) { g.message, g.verbose = line, verbose }
 
 // Close ends the guard process, unless processes of the command are left. Call it after the release of the lock: the end
 // of a process would delay the next holder by half a millisecond.
@@ -224,7 +226,7 @@ func (g *Guard) read(timeout time.Duration) (data []byte, alive bool) {
 func (g *Guard) command(o orders, keepOpen []*os.File) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	o.message = g.message
+	o.message, o.verbose = g.message, g.verbose
 	g.orders, g.keepOpen = o, keepOpen
 	if err := g.send(); err != nil {
 		return guardError(err)

@@ -114,12 +114,21 @@ func (w *guardProcess) roots() []int {
 // kill sends SIGKILL to the processes of the command, and returns them.
 func (w *guardProcess) kill() []proc.Process {
 	victims := w.stopVictims()
-	if w.orphan && len(victims) > 0 && w.orders.message != "" {
+	if w.orphan && len(victims) > 0 && w.orders.message != "" && (w.orders.verbose || !w.onlyCommand(victims)) {
 		w.explained.Do(w.explain)
 	}
 	w.killer.kill(victims, w.group, w.orders.end)
 	w.tree.killed = victims
 	return victims
+}
+
+// onlyCommand reports whether the only victim is the command's own process. The guard then merely passes on the parent's
+// SIGKILL. A keeper passes no signals on to its script.
+func (w *guardProcess) onlyCommand(victims []proc.Process) bool {
+	if w.orders.tree || len(victims) != 1 {
+		return false
+	}
+	return victims[0].PID == w.orders.pid || w.orders.pid == 0 // the parent died before it could send the PID
 }
 
 // explain prints why the command is killed, which the parent can no longer do. A blocked standard error delays it little.

@@ -26,9 +26,10 @@ type orders struct {
 	known  processList // further processes of the command, which may have neither the mark nor the tag
 
 	message string // see Guard.SetMessage
+	verbose bool
 }
 
-const ordersFormat = "%d %t %t %d %d %d %d %d %q %d %q %q"
+const ordersFormat = "%d %t %t %d %d %d %d %d %q %d %q %q %t"
 
 // processList is a list of processes, as pairs of PID and start.
 type processList string
@@ -59,12 +60,12 @@ func (l processList) processes() (list []proc.Process) {
 func ticks(i boottime.Instant) uint64 { return uint64(i) / uint64(time.Second/100) }
 
 func (o orders) line() []byte {
-	return fmt.Appendf(nil, ordersFormat+"\n", o.parent, o.group, o.tree, o.pid, o.start, o.since, int64(o.kill), int64(o.end), o.mark, o.tag, o.known, o.message)
+	return fmt.Appendf(nil, ordersFormat+"\n", o.parent, o.group, o.tree, o.pid, o.start, o.since, int64(o.kill), int64(o.end), o.mark, o.tag, o.known, o.message, o.verbose)
 }
 
 func parseOrders(line string) (orders, error) {
 	var o orders
-	_, err := fmt.Sscanf(line, ordersFormat, &o.parent, &o.group, &o.tree, &o.pid, &o.start, &o.since, &o.kill, &o.end, &o.mark, &o.tag, &o.known, &o.message)
+	_, err := fmt.Sscanf(line, ordersFormat, &o.parent, &o.group, &o.tree, &o.pid, &o.start, &o.since, &o.kill, &o.end, &o.mark, &o.tag, &o.known, &o.message, &o.verbose)
 	return o, err
 }
 
