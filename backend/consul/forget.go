@@ -36,7 +36,7 @@ func (b *Backend) Forget(ctx context.Context, name string) error {
 			return nil
 		}
 		ops = append(ops, checkMissing(k.waiting()), v.checkLock()) // nobody has come since
-		if _, err := b.txn(ctx, ops...); err != nil {
+		if r, err := b.txn(ctx, ops...); err != nil || r.ok && len(v.runs) <= mostRemoved {
 			return err
 		}
 	}
