@@ -25,7 +25,8 @@ type acquisition struct {
 	maybeHeld bool      // a request has taken the lock, or may have done so
 
 	memory  queued.Ahead
-	created uint64 // index that created our latest entry as a waiter, or 0
+	before  []*entry // those that memory knows, in the order of the queue
+	created uint64   // index that created our latest entry as a waiter, or 0
 }
 
 // Acquire takes the lock, or waits in the queue for it.

@@ -79,6 +79,7 @@ func TestStoredData(t *testing.T) {
 	for name, test := range map[string]func(*testing.T, place){
 		"old-holder": oldExclusiveHolder, "old-group": oldGroup, "old-hand-over": oldHolderPassesTheLock, "future": futureRunIsRepaired,
 		"unknown-fields": unknownFieldsSurvive, "batches": inspectReadsBatches, "min-hold": everyModeIsDetached,
+		"ended-session": endedSessionIsNoWipe, "forget": forgetIsOneStep,
 	} {
 		t.Run(name, func(t *testing.T) {
 			agent := consultest.Count(t, server)
@@ -194,6 +195,34 @@ func everyModeIsDetached(t *testing.T, p place) {
 		if err != nil || s.Fence != h.Grant().Fence || !s.Last.Succeeded() || (s.Holders[0].Left-time.Hour).Abs() > backendtest.Patience {
 			t.Errorf("%+v, %v", s, err)
 		}
+	}
+}
+
+// endedSessionIsNoWipe ends the session of the second waiter, which has not seen the first holder leave.
+func endedSessionIsNoWipe(t *testing.T, p place) {
+	h := backendtest.MustAcquire(t, p, backendtest.Detached(backendtest.Request("j", backendtest.Exclusive), time.Hour))
+	waiters := func(n int) {
+		backendtest.Eventually(t, "the waiters", func() bool { return len(backendtest.InspectOne(t, p, "j").Waiters) == n })
+	}
+	first := backendtest.Wait(t, p, backendtest.Request("j", backendtest.Exclusive))
+	waiters(1)
+	req := backendtest.Request("j", backendtest.Exclusive)
+	req.TTL = 4 * time.Second
+	second := backendtest.Wait(t, p, req)
+	waiters(2)
+	backendtest.MustRelease(t, h)
+	h = first.Hold(t)
+	destroy(t, p.c, p.queue, req.Token) // as a restart of its agent does
+	waiters(1)
+	backendtest.MustRelease(t, h)
+	backendtest.MustRelease(t, second.Hold(t))
+}
+
+// forgetIsOneStep counts requests: a further one could meet a new holder, or delete its period.
+func forgetIsOneStep(t *testing.T, p place) {
+	apply(t, p.c, op(api.KVSet, p.queue+"run/old", "", `{"start":1}`))
+	if err := p.Forget(t.Context(), "j"); err != nil || p.agent.Requests() != 2 {
+		t.Errorf("%d requests, %v", p.agent.Requests(), err)
 	}
 }
 

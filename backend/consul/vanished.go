@@ -3,6 +3,7 @@ package consul
 import (
 	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"github.com/google/uuid"
@@ -32,7 +33,9 @@ func (a *acquisition) noticeLoss(ctx context.Context, v *view) error {
 	case own.pair.CreateIndex < a.created: // the servers have started without their data
 		a.memory.Suspect()
 	}
-	a.memory.Compare(func(id string) bool { return v.entry(id) != nil || v.lock != nil && v.lock.Session == id })
+	a.memory.Compare(func(id string) bool {
+		return v.entry(id) != nil || v.lock != nil && v.lock.Session == id || a.hasLeft(v, id)
+	})
 	err := queued.CatchUp(own.pair.CreateIndex, a.created, func() (uint64, error) {
 		r, err := a.b.txn(ctx, put(a.keys.waiting(), uuid.NewString())) // only a new value gets a new index
 		if err != nil || len(r.pairs) == 0 {
@@ -46,13 +49,25 @@ func (a *acquisition) noticeLoss(ctx context.Context, v *view) error {
 	return err
 }
 
+// hasLeft reports whether a missing entry has left in the usual way. A later entry that still exists shows that, since a wipe
+// or an older state would lack it too. The end of our own session says little: a restart of the agent also causes it.
+func (a *acquisition) hasLeft(v *view, id string) bool {
+	i := slices.IndexFunc(a.before, func(e *entry) bool { return e.id == id })
+	return i >= 0 && slices.ContainsFunc(a.before[i+1:], func(later *entry) bool {
+		now := v.entry(later.id)
+		return now != nil && now.pair.CreateIndex == later.pair.CreateIndex
+	})
+}
+
 // remember notes the entries before ours. It assumes our own TTL for the session of another program.
 func (a *acquisition) remember(v *view, holders []backend.Holder) {
 	ttls, own := map[string]time.Duration{}, a.id()
+	a.before = nil
 	for _, e := range v.entries {
 		if e.id == own {
 			break
 		}
+		a.before = append(a.before, e)
 		ttls[e.id] = e.TTL
 		if !e.legacy { // the first release does not limit a lease to the lock-delay
 			ttls[e.id] = (&session{ttl: e.TTL, delay: e.Delay}).lease().TTL
