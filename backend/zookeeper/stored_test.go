@@ -63,6 +63,7 @@ func TestStoredData(t *testing.T) {
 		"old-min-hold": oldMinHoldEnds, "listed": finishedRunStaysListed, "old-crash": oldCrashIsNotTracked, "future": futureRunIsRepaired,
 		"unknown-fields": unknownFieldsSurvive, "forget": forgetLeavesForeignData, "crash-after-wait": crashAfterWaitIsRemembered,
 		"wipe-in-outage": wipeDuringOutage, "slow": slowHandshake, "revoked-min-hold": revokedHoldIsNotDetached,
+		"empty-namespace": emptyNamespaceIsNoWipe, "private-waiter": privateWaiterIsNoError,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -161,6 +162,30 @@ func wipeDuringOutage(t *testing.T, p place) {
 	if early := lease.Deadline().Sub(boottime.Now()); err != nil || early > 0 {
 		t.Errorf("the waiter came %v too early, %v", early, err)
 	}
+}
+
+func emptyNamespaceIsNoWipe(t *testing.T, p place) {
+	r := relay.New(t, p.server.Addr())
+	near, far := zookeeper.New(options(t, p.server.URL()+p.root, "team")), zookeeper.New(options(t, "zk://"+r.Addr()+p.root, "team"))
+	t.Cleanup(func() { near.Close(); far.Close() })
+	h := backendtest.MustAcquire(t, near, backendtest.Detached(exclusive(0), time.Hour))
+	w := backendtest.Wait(t, far, backendtest.Detached(exclusive(0), time.Second))
+	r.Refuse()
+	backendtest.Eventually(t, "the waiter expires", func() bool { return len(backendtest.InspectOne(t, near, "j").Waiters) == 0 })
+	backendtest.MustRelease(t, h)
+	for _, node := range []string{"/team/j", "/team"} { // as the server does with empty containers
+		if err := p.c.Delete(p.root+node, -1); err != nil {
+			t.Fatal(err)
+		}
+	}
+	r.Pass()
+	w.Hold(t)
+}
+
+func privateWaiterIsNoError(t *testing.T, p place) {
+	backendtest.MustAcquire(t, p, exclusive(time.Minute))
+	create(t, p.c, p.root+"/j/other-lock-", "", zk.FlagEphemeralSequential, zk.DigestACL(zk.PermAll, "other", "secret"))
+	backendtest.MustBeBusy(t, p, exclusive(time.Minute))
 }
 
 func slowHandshake(t *testing.T, p place) {

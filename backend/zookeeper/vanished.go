@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"path"
 	"slices"
 
 	"github.com/dlock/dlock/backend"
@@ -13,12 +14,17 @@ import (
 // memory is what a waiter keeps from one session to the next.
 type memory struct {
 	queued.Ahead
-	base int64 // when the node above all locks was created, or 0 if unknown
+	base int64 // see baseCreated
 }
 
-// baseCreated returns when the node above all locks was created, or 0 if it is missing or cannot be read.
+// baseCreated returns when the node above all locks was created, or 0 if it is missing or cannot be read. The server
+// itself deletes the node of an empty namespace, so there the node above all runs stands in for it.
 func (l lock) baseCreated(ctx context.Context) (int64, error) {
-	_, stat, err := l.s.get(ctx, cmp.Or(l.b.base(), "/"))
+	node := cmp.Or(l.b.base(), "/")
+	if l.b.opts.Namespace != "" {
+		node = path.Dir(l.runs)
+	}
+	_, stat, err := l.s.get(ctx, node)
 	if errors.Is(err, backend.ErrDenied) {
 		return 0, nil
 	}

@@ -174,7 +174,12 @@ func (w *waiter) busy(ctx context.Context, before []entry, ahead int) error {
 	var reads []func() error
 	for i, e := range before {
 		if i < holders || i >= len(before)-nearWaiters {
-			reads = append(reads, func() (err error) { data[i], err = w.read(ctx, e); return err })
+			reads = append(reads, func() (err error) {
+				if data[i], err = w.read(ctx, e); i >= holders && errors.Is(err, backend.ErrDenied) {
+					return nil // a waiter of another user
+				}
+				return err
+			})
 		}
 	}
 	if err := together(reads...); err != nil {
