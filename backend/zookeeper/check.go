@@ -39,6 +39,9 @@ func (b *Backend) checkSession(ctx context.Context, ttl time.Duration) backend.C
 	}
 	defer b.end(s)
 	granted, err := s.granted(ctx)
+	for round := 0; round < 4 && backend.Retryable(err); round++ { // each allows a slower handshake
+		granted, err = s.granted(ctx)
+	}
 	switch {
 	case err != nil:
 		return backend.Problem(check, backend.Fail, "look at the servers' logs", "%v", err)
