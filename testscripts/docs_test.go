@@ -123,7 +123,7 @@ func withServices(t *testing.T, dir, text string) string {
 		{"consul://localhost:8500", func() string { return consultest.Start(t).URL() }},
 		{"etcd://etcd1,etcd2,etcd3", func() string { return etcdtest.Start(t).URL() }},
 		{"mysql://dlock@db.example/locks?defaults-file=/etc/dlock/my.cnf", func() string { return mysqlDatabase("mode=table")(t)("", 1) }},
-		{"postgres://dlock@db.example/app", func() string { return postgresDatabase(t)("", 1) }},
+		{"postgres://dlock@db.example:5432/locks", func() string { return postgresDatabase(t)("", 1) }},
 		{"${{ steps.lock.outputs.token }}", func() string { return "${token:=$(dlock acquire --ttl 10m deploy-production)}" }},
 		{"./dlock run", func() string { return "dlock run" }},
 		{"go install .", func() string { return "GOBIN=$PWD go install -C " + sourceDir(t) + " . && ./dlock version" }},
@@ -136,6 +136,9 @@ func withServices(t *testing.T, dir, text string) string {
 		if strings.Contains(text, s.named) {
 			text = strings.ReplaceAll(text, s.named, s.start())
 		}
+	}
+	if url := regexp.MustCompile(`://\S*\.example\S*`).FindString(text); url != "" {
+		t.Fatalf("no test server replaces %s", url)
 	}
 	return text
 }

@@ -34,7 +34,7 @@ var (
 		`the wait is over`, `^--(no-fork|wait) `, `needs exactly one argument`, `(name|path: it) is empty`, `^%w (period:|TTL) `,
 		`cannot (remove locks|remember the runs|wait for the command)`, `without another dlock`,
 		// Parts of other messages, and errors that dlock handles.
-		`^%w (of|by dlock run|before the command|\(it comes from)`, `^(%s is|token file:) %w$`, `^only %s can see`, `^process %d:`,
+		`^%w (of|by dlock run|by process|before the command|\(it comes from)`, `^(%s is|token file:) %w$`, `^only %s can see`, `^process %d:`,
 		`^(the lock was released|the period has changed|stored by a newer dlock|a run of format 1)$`,
 		`^%w: (the lock|somebody|the (commands|packets|agent))`, `last_log_index`, `srvr`, `the lock has changed`, `refused by dlock`, `(has the named lock|has the lock|key is taken)$`,
 		`(encoding a record|one row)$`, `rows instead of one`, `another program has this lock`, `cannot represent this lock name`, `please report it`, `^(process (1|%d) |invalid process number|the process has ended)`, `Trying again`, `the path of this program is unknown`,
