@@ -107,7 +107,7 @@ func (c *acquisition) tryOnce(ctx context.Context) (*hold, error) {
 	before, err := c.count(answers)
 	if err == nil {
 		var h *hold
-		if h, err = c.win(ctx, sent, before); err == nil {
+		if h, err = c.win(ctx, sent, attempt, before); err == nil {
 			return h, nil
 		}
 	}
@@ -220,7 +220,7 @@ func (b *Backend) sameServer(answers []answer[vote]) error {
 
 // win makes the client the holder, after a majority granted the lock: it draws a fencing token and writes
 // the history.
-func (c *acquisition) win(ctx context.Context, sent boottime.Instant, granted []vote) (*hold, error) {
+func (c *acquisition) win(ctx context.Context, sent boottime.Instant, attempt int64, granted []vote) (*hold, error) {
 	var states []state
 	c.fence++
 	for _, v := range granted {
@@ -233,7 +233,7 @@ func (c *acquisition) win(ctx context.Context, sent boottime.Instant, granted []
 	}
 	h := &hold{client: c.client, began: c.b.clock(), history: before.next(c.fence, c.claim), last: lastRun(states, c.claim.Token)}
 	h.lease = backend.Lease{Sent: sent, TTL: c.claim.TTL, Every: c.claim.TTL / 3}
-	switch _, err := agreed(c.b, ask(ctx, c.b, limitOf(c.claim.TTL), 0, c.confirm(h.history))); {
+	switch _, err := agreed(c.b, ask(ctx, c.b, limitOf(c.claim.TTL), 0, c.confirm(attempt, h.history))); {
 	case errors.Is(err, backend.ErrLost):
 		return nil, c.b.tooSlow(h.lease)
 	case err != nil:

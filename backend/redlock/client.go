@@ -92,8 +92,8 @@ func (c client) change(operation string, args ...any) request[struct{}] {
 }
 
 // confirm writes the fencing token, and the history or the slot of a holder.
-func (c client) confirm(h history) request[struct{}] {
-	return c.change("confirm", h.Fence, h.encode(), c.name, c.claim.slot)
+func (c client) confirm(attempt int64, h history) request[struct{}] {
+	return c.change("confirm", h.Fence, h.encode(), c.name, c.claim.slot, attempt)
 }
 
 // renew extends the lease, and returns how much of it is left.

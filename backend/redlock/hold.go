@@ -52,10 +52,11 @@ func (h *hold) Renew(ctx context.Context) (backend.Lease, error) {
 }
 
 func (h *hold) restore(ctx context.Context, s *server) (struct{}, error) {
-	if _, err := h.take(ctx, s, take{Attempt: h.attempt(), Restores: true}); err != nil {
+	attempt := h.attempt()
+	if _, err := h.take(ctx, s, take{Attempt: attempt, Restores: true}); err != nil {
 		return struct{}{}, err
 	}
-	return h.confirm(h.now())(ctx, s)
+	return h.confirm(attempt, h.now())(ctx, s)
 }
 
 // Release releases the lock on all servers. It returns when a majority has done so.

@@ -106,3 +106,17 @@ func TestRunsOfAllModes(t *testing.T) {
 		}
 	}
 }
+
+// TestLateConfirmKeepsTheSlot delivers the confirmation of a failed attempt after a later attempt has won another slot.
+func TestLateConfirmKeepsTheSlot(t *testing.T) {
+	t.Parallel()
+	s := start(t, 3)
+	b := s.without(t, 2)
+	h := backendtest.MustAcquire(t, b, backendtest.Request("j", backendtest.Slots(2))).(*hold)
+	earlier := h.client
+	earlier.claim.slot = 3 - h.claim.slot
+	if _, err := earlier.confirm(1, history{Fence: 1})(t.Context(), b.servers[0]); err == nil {
+		t.Error("the server has accepted it")
+	}
+	mustRenew(t, h)
+}

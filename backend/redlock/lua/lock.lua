@@ -17,10 +17,11 @@ local function remember_end(s, lease, fence, text)
   if string.find(text, '"exit_code":0', 1, true) then note_run(s.m, 'success', fence, start, text) end
 end
 
--- Stores the fencing token, and the history or the slot, of a holder that has a majority.
-function operations.confirm(s, token, fence, history, name, slot)
+-- Stores the fencing token, and the history or the slot, of a holder that has a majority. A late request must not
+-- replace the slot that a later attempt has won.
+function operations.confirm(s, token, fence, history, name, slot, attempt)
   local lease = find(s, token)
-  if not lease then return { 'lost' } end
+  if not lease or last_attempt(s, token) > tonumber(attempt) then return { 'lost' } end
   if s.grouped then
     slot = slot ~= '0' and tonumber(slot) or nil
     if slot and vacant(s, token, tonumber(s.m.n), slot) ~= slot then
