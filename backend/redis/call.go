@@ -13,7 +13,7 @@ import (
 // call sends a request to the server, and translates its error. It returns soon after ctx has ended.
 func call[T any](ctx context.Context, b *Backend, request func(redis.UniversalClient) (T, error)) (T, error) {
 	conn := b.conn.Load()
-	v, err := await(ctx, func() (T, error) { return request(conn.client) })
+	v, err := await(ctx, b.workers, func() (T, error) { return request(conn.client) })
 	if err == nil {
 		b.served.Store(true)
 		return v, nil
@@ -37,14 +37,14 @@ func call[T any](ctx context.Context, b *Backend, request func(redis.UniversalCl
 const lastChance = 200 * time.Millisecond
 
 // await runs a request in a goroutine, since the client library watches for deadlines, but not for cancellation.
-func await[T any](ctx context.Context, request func() (T, error)) (T, error) {
+func await[T any](ctx context.Context, w workers, request func() (T, error)) (T, error) {
 	var value T
 	done := make(chan error, 1)
-	go func() {
+	w.start(func() {
 		var err error
 		value, err = request()
 		done <- err
-	}()
+	})
 	select {
 	case err := <-done:
 		return value, err
@@ -55,6 +55,33 @@ func await[T any](ctx context.Context, request func() (T, error)) (T, error) {
 		return value, err
 	case <-time.After(lastChance):
 		return *new(T), ctx.Err()
+	}
+}
+
+// workers passes requests to idle goroutines. A new one must first grow its stack for the client library, which takes
+// about a fifth of the client's CPU time in BenchmarkUncontended.
+type workers chan func()
+
+// workerLife is how long a goroutine accepts further requests.
+const workerLife = 20 * time.Millisecond
+
+// start runs request in another goroutine, and never blocks.
+func (w workers) start(request func()) {
+	select {
+	case w <- request:
+	default:
+		go w.work(request)
+	}
+}
+
+func (w workers) work(request func()) {
+	for end := time.After(workerLife); ; {
+		request()
+		select {
+		case request = <-w:
+		case <-end:
+			return
+		}
 	}
 }
 

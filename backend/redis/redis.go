@@ -36,6 +36,7 @@ type Backend struct {
 	clock         func() boottime.Instant
 	checkEviction sync.Once
 	role          role
+	workers       workers
 	connected     atomic.Bool // there was a connection
 	served        atomic.Bool // the server has executed a request
 }
@@ -47,7 +48,7 @@ func New(opts Options) *Backend {
 	if opts.Warn == nil {
 		opts.Warn = func(string) {}
 	}
-	b := &Backend{opts: opts, index: indexKey(opts.Namespace), clock: boottime.Now, limits: backend.Limits{
+	b := &Backend{opts: opts, index: indexKey(opts.Namespace), clock: boottime.Now, workers: make(workers), limits: backend.Limits{
 		Kind: "redis", Address: opts.address(), Modes: backend.AllModes,
 		MinTTL: time.Second, MaxTTL: backend.MaxTTL, Memory: Memory,
 	}}
