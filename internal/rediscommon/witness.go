@@ -46,7 +46,7 @@ func (w *Witness) Lease() time.Duration {
 	switch passed := boottime.Now().Sub(w.at); {
 	case w.lost:
 		return max(0, w.ttl-passed)
-	case passed >= WitnessTTL: // the waiter was suspended, and the key has expired
+	case passed >= WitnessTTL-time.Minute: // the key may expire before the next request arrives
 		return 0
 	}
 	return w.ttl

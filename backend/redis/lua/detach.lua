@@ -22,7 +22,7 @@ else
   -- Some waiters give up behind such a holder.
   for _, waiter in ipairs(waiting and redis.call('lrange', QUEUE, 0, BATCH - 1) or {}) do publish(waiter, 0) end
 end
-if block then withdraw(block) end
+if block then withdraw(block) else remove_witness() end
 promote()
 save()
 return { 'done', micros }

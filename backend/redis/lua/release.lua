@@ -6,7 +6,7 @@
 if not ARGV[3] and (ARGV[2] == '' or string.find(ARGV[2], ':0 ', 1, true)) and redis.call('get', KEYS[1]) == ARGV[1] then
   local version, simple = unpack(redis.call('hmget', KEYS[2], 'version', 'simple'))
   if tonumber(version) == FORMAT and (simple or '0') ~= '0' then
-    redis.call('del', KEYS[1])
+    redis.call('del', KEYS[1], KEYS[5])
     if ARGV[2] == '' then
       redis.call('hdel', KEYS[2], 'holder')
     else

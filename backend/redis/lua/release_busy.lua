@@ -18,7 +18,7 @@ end
 clean()
 local record = holder_of(token)
 if record then finish(token, run, true) end
-if block then withdraw(block) end
+if block then withdraw(block) elseif record then remove_witness() end
 if record and not held and waiting and kept > 0 then leave_gap() end
 if record and (waiting or old_queue) then promote() end
 save()

@@ -91,6 +91,11 @@ local function withdraw(ms)
   if kept == 0 then redis.call('pexpireat', STATE, withdrawn) end
 end
 
+-- Removes the witness of this request, but not what withdraw has left in its place.
+local function remove_witness()
+  if now > withdrawn or redis.call('get', WITHDRAWN) ~= '1' then redis.call('del', WITHDRAWN) end
+end
+
 -- Keeps STATE for a month after a lease or a wait of ms. It writes at most once a day.
 local function keep(name, ms)
   local needed = now + ms + 30 * DAY

@@ -9,8 +9,8 @@ local granted = record and not string.find(record, '^%S+ %d+ offered ') -- by an
 local witness = not granted and redis.call('get', WITHDRAWN)
 if witness == '1' then return { 'withdrawn', micros } end
 
+-- The witness stays until the release, since this answer may get lost.
 local function answer_held(number, left)
-  if witness then redis.call('del', WITHDRAWN) end
   save()
   return { 'held', micros, number, left, last or '', tracked or '' }
 end
