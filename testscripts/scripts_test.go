@@ -54,6 +54,8 @@ func testMain(m *testing.M) int {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
+	// In CI, dlock also prints its progress, which depends on the speed of the machine.
+	_ = os.Unsetenv("CI")
 	// Leave the terminal, so that dlock behaves as under cron. This fails if this process leads a process group.
 	_, _ = unix.Setsid()
 	// If this process ignores SIGHUP, as under nohup(1), its children do too. They do not if it catches SIGHUP.
