@@ -45,7 +45,7 @@ func (f *oncePerFlags) check(flags flagSet) (err error) {
 }
 
 func (f *oncePerFlags) parse(hasZone bool) (none schedule.Period, err error) {
-	zone := time.Local
+	zone := schedule.HostZone()
 	if hasZone {
 		if zone, err = time.LoadLocation(f.zone); err != nil || f.zone == "" {
 			return none, &exitError{
