@@ -1,19 +1,21 @@
 package limited
 
 import (
-	"bytes"
+	"strings"
 
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
 )
 
+var lineEnds = strings.NewReplacer("\r\n", "\n", "\r", "\n")
+
 // ReadText reads a file as any editor may have saved it. It removes a byte order mark, decodes UTF-16, and turns
-// CRLF into LF.
+// CRLF and CR into LF.
 func ReadText(path string, limit int64) ([]byte, error) {
 	data, err := ReadFile(path, limit)
 	if err != nil {
 		return nil, err
 	}
 	data, _, err = transform.Bytes(unicode.BOMOverride(transform.Nop), data)
-	return bytes.ReplaceAll(data, []byte("\r\n"), []byte("\n")), err
+	return []byte(lineEnds.Replace(string(data))), err
 }
