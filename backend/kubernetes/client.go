@@ -55,7 +55,7 @@ func (c *cluster) connect(ctx context.Context, clock *record.HTTPClock) (*sessio
 func (b *Backend) newSession(ctx context.Context) (*session, time.Time, error) {
 	s, err := cmp.Or(b.reread.Load(), b.cluster).connect(ctx, &b.clock)
 	if err != nil {
-		return nil, time.Time{}, httpclient.StatusError(b.opts.address(), http.StatusUnauthorized, err)
+		return nil, time.Time{}, httpclient.NoCredentials(b.opts.address(), err)
 	}
 	if old := b.current.Swap(s); old != nil {
 		old.http.CloseIdleConnections()
@@ -133,7 +133,7 @@ func (s *session) send(ctx context.Context, method, path string, body any) (*htt
 	if s.tokenFile != "" {
 		text, err := limited.ReadText(s.tokenFile, limited.SmallFile)
 		if errors.Is(err, limited.ErrTooLarge) {
-			return nil, httpclient.StatusError(s.server, http.StatusUnauthorized, err)
+			return nil, httpclient.NoCredentials(s.server, err)
 		}
 		if err != nil && token == "" {
 			return nil, err

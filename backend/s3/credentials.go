@@ -188,7 +188,7 @@ func (c *keyChain) explain(address string, err error) error {
 	if c.passing.Load() || ok && (strings.HasPrefix(api.ErrorCode(), "Throttling") || api.ErrorCode() == "IDPCommunicationError") {
 		return httpclient.StatusError(address, http.StatusTooManyRequests, fmt.Errorf("the source of the AWS credentials does not work: %v", err))
 	}
-	return httpclient.StatusError(address, http.StatusUnauthorized, fmt.Errorf("the login is missing. Set AWS_PROFILE or AWS_ACCESS_KEY_ID (%v)", err))
+	return httpclient.NoCredentials(address, fmt.Errorf("the AWS credentials are missing. Set AWS_PROFILE or AWS_ACCESS_KEY_ID (%v)", err))
 }
 
 // keyClient sends the requests of the SDK.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/internal/held"
+	"github.com/dlock/dlock/internal/httpclient"
 	"github.com/dlock/dlock/internal/owner"
 	"github.com/dlock/dlock/internal/status"
 	"github.com/dlock/dlock/internal/terminal"
@@ -63,6 +64,9 @@ func (d *doctor) reach(ctx context.Context) bool {
 	begun := time.Now()
 	_, err := d.b.Inspect(brief, probeName)
 	switch {
+	case errors.Is(err, httpclient.ErrNoCredentials):
+		d.add(backend.Problem("reachable", backend.Warn, "", "unknown: dlock sends no request without credentials"))
+		d.fail("authenticated", "", err)
 	case errors.Is(err, backend.ErrDenied) && d.b.Limits().Kind != "file":
 		d.add(backend.Good("reachable", "the service answers"))
 		d.fail("authenticated", "check the user name, the password and the rights of this user", err)

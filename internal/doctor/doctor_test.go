@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"context"
+	"errors"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/backendtest/memorytest"
 	"github.com/dlock/dlock/backend/contend"
+	"github.com/dlock/dlock/internal/httpclient"
 )
 
 func TestCheckRoundTrip(t *testing.T) {
@@ -52,4 +54,17 @@ func TestSlowConnection(t *testing.T) {
 			t.Errorf("%+v", checks)
 		}
 	})
+}
+
+type withoutCredentials struct{ backend.Backend }
+
+func (withoutCredentials) Inspect(context.Context, ...string) ([]backend.Status, error) {
+	return nil, httpclient.NoCredentials("s3://locks", errors.New("the helper has failed"))
+}
+
+func TestMissingCredentialsProveNoAnswer(t *testing.T) {
+	checks := Examine(t.Context(), withoutCredentials{new(memorytest.Server).Open("")}, 30*time.Second)
+	if len(checks) != 2 || checks[0].Name != "reachable" || checks[0].Level == backend.OK || checks[1].Level != backend.Fail {
+		t.Errorf("%+v", checks)
+	}
 }

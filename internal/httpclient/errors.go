@@ -66,6 +66,16 @@ func StatusError(address string, status int, cause error) *backend.ServiceError 
 	return e
 }
 
+// ErrNoCredentials means that no request was sent, since this host could not get credentials.
+var ErrNoCredentials = errors.New("no credentials")
+
+// NoCredentials returns a backend.ErrDenied that is also an ErrNoCredentials.
+func NoCredentials(address string, cause error) *backend.ServiceError {
+	e := StatusError(address, http.StatusUnauthorized, cause)
+	e.Err = errors.Join(ErrNoCredentials, cause)
+	return e
+}
+
 // ReadBody reads and closes the body of an answer. Beyond limit, the error is a limited.ErrTooLarge.
 func ReadBody(resp *http.Response, limit int64) ([]byte, error) {
 	defer resp.Body.Close()
