@@ -37,7 +37,7 @@ func readProfile() (p config.SharedConfig, err error) {
 	if err = cmp.Or(errSettings, errKeys); err == nil {
 		p, err = loadLeniently(name, settings, keys)
 	}
-	if missing, ok := errors.AsType[config.SharedConfigProfileNotExistError](err); ok && missing.Profile == name {
+	if missing, ok := errors.AsType[config.SharedConfigProfileNotExistError](err); ok && missing.Profile == sectionName(name) {
 		if name == "default" {
 			return p, nil
 		}
@@ -89,7 +89,7 @@ func loadProfile(name string, settings, keys awsFile) (config.SharedConfig, erro
 	if err := cmp.Or(errSettings, errKeys); err != nil {
 		return config.SharedConfig{}, err
 	}
-	return config.LoadSharedConfigProfile(context.Background(), name, func(o *config.LoadSharedConfigOptions) {
+	return config.LoadSharedConfigProfile(context.Background(), sectionName(name), func(o *config.LoadSharedConfigOptions) {
 		o.ConfigFiles, o.CredentialsFiles = []string{settingsPath}, []string{keysPath}
 	})
 }
@@ -174,12 +174,12 @@ func (f awsFile) temporary() (path string, done func(), err error) {
 
 // respell rewrites the lines that the SDK would read differently than the aws program or an earlier dlock.
 func respell(text, profilePrefix string) (plain []byte) {
-	inProfile, block := false, ""
+	inProfile, block, blockIndent := false, "", 0
 	for line := range strings.Lines(text) {
 		trimmed := strings.TrimSpace(line)
 		key, value := splitSetting(line)
-		if key != "" && strings.HasPrefix(line, trimmed) {
-			block = key
+		if indent := strings.Index(line, trimmed); key != "" && (block == "" || indent <= blockIndent) {
+			block, blockIndent, line = key, indent, line[indent:] // for the SDK, any indented line may belong to the one above
 		}
 		switch {
 		case strings.HasPrefix(trimmed, "["):
@@ -191,6 +191,8 @@ func respell(text, profilePrefix string) (plain []byte) {
 			line = trimmed + "\n"
 		case key == "credential_process" && strings.ContainsAny(value, `"';#%`): // the SDK would remove quotes and comments
 			line = key + " = " + url.PathEscape(value) + "\n"
+		case strings.HasPrefix(key, "aws_") && strings.IndexAny(value, "#;") == 0: // after a space, it would begin a comment
+			line = key + "=" + value + "\n"
 		}
 		plain = append(plain, line...)
 	}
@@ -210,8 +212,11 @@ func respellSection(line, profilePrefix string) (plain string, isProfile bool) {
 	if name = strings.Trim(name, ` "'`); isProfile && name == "default" {
 		prefix = ""
 	}
-	return "[" + prefix + name + "]\n", isProfile
+	return "[" + prefix + sectionName(name) + "]\n", isProfile
 }
+
+// sectionName hides the characters at which the SDK would end the name of a section.
+var sectionName = strings.NewReplacer("#", "%23", ";", "%3B").Replace
 
 // credentialProcess returns the command line in a profile, as it was before respell.
 func credentialProcess(p *config.SharedConfig) string {
