@@ -135,6 +135,9 @@ func TestVersionsTLSModes(t *testing.T) {
 		{"ssl-mode=VERIFY_CA&server-name=x&ca=" + cert, "", encrypted}, {"ssl-mode=VERIFY_CA&ca=" + stranger, "", refused},
 		{"ssl-mode=VERIFY_IDENTITY&server-name=x&ca=" + cert, "", refused}, {"ssl-mode=REQUIRED&ssl-ca=" + stranger, "", refused},
 		{"", "ssl-ca=" + cert, encrypted}, {"", "ssl-ca=" + stranger, refused},
+		{"", "skip-ssl\nssl-ca=" + cert, encrypted}, {"", "ssl=0\nenable-ssl-verify-server-cert", refused}, {"", "ssl-ca=" + cert + "\nskip-ssl", plain},
+		{"", "loose-ssl-mode=PREFERRED\nssl-verify-server-cert", refused},
+		{"useSsl=true&enabledTLSProtocols=TLSv1.2&tinyInt1isBit=false&sslcert=" + cert, "", "TLSv1.2"},
 		{"tls-version=TLSv1.0", "", plain}, // the handshake fails
 	} {
 		file := writeFile(t, dir, "my.cnf", "[client]\n"+tt.file)

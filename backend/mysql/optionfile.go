@@ -99,8 +99,14 @@ func (f *optionFile) set(line string) {
 	}
 	if prefix, rest, _ := strings.Cut(name, "-"); prefix == "skip" || prefix == "disable" {
 		name, value = rest, "0"
+	} else if prefix == "enable" && strings.HasPrefix(rest, "ssl") {
+		name, value = rest, "1"
 	}
 	f.values[name] = value
+	// These turn TLS on again after skip-ssl.
+	if slices.Contains([]string{"ssl-ca", "ssl-cert", "ssl-key"}, name) && value != "" || name == verifyServer && f.enabled(name) {
+		delete(f.values, "ssl")
+	}
 }
 
 // enabled reports whether a boolean option is on.

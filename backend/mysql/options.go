@@ -61,7 +61,7 @@ var schemes = []backend.Scheme{{
 		connectionTimeZone zeroDateTimeBehavior reconnect autoReconnect pool pool_timeout connection_limit connectionLimit timeout
 		connect_timeout connectTimeout socket_timeout socketTimeout read_timeout readTimeout write_timeout writeTimeout multiStatements
 		multipleStatements allowMultiQueries interpolateParams rewriteBatchedStatements cachePrepStmts useServerPrepStmts
-		useLegacyDatetimeCode allowPublicKeyRetrieval`),
+		useLegacyDatetimeCode allowPublicKeyRetrieval createDatabaseIfNotExist tinyInt1isBit`),
 }}
 
 // Open returns the Backend for a URL.

@@ -26,15 +26,19 @@ const (
 
 // The URL options for TLS, with the spellings of other clients.
 var (
-	modeOptions      = []string{"ssl-mode", "ssl_mode", "sslmode", "sslMode", "sslaccept", "tls", "ssl", "useSSL"}
-	verifyOptions    = []string{"requireSSL", "verifyServerCertificate", "ssl_verify_cert", "ssl_verify_identity"}
-	caOptions        = []string{"ca", "ssl-ca", "ssl_ca", "sslca"}
+	modeOptions      = []string{"ssl-mode", "ssl_mode", "sslmode", "sslMode", "sslaccept", "tls", "ssl", "useSSL", "useSsl"}
+	verifyOptions    = []string{"requireSSL", "verifyServerCertificate", "ssl_verify_cert", "ssl_verify_identity", "ssl_check_hostname"}
+	caOptions        = []string{"ca", "ssl-ca", "ssl_ca", "sslca", "sslcert"}
 	certOptions      = []string{"cert", "ssl-cert", "ssl_cert"}
 	keyOptions       = []string{"key", "ssl-key", "ssl_key"}
 	cleartextOptions = []string{"enable-cleartext-plugin", "allowCleartextPasswords"}
+	versionOptions   = []string{"tls-version", "tlsVersions", "enabledTLSProtocols"}
 
-	tlsOptions = slices.Concat(modeOptions, verifyOptions, caOptions, certOptions, keyOptions, cleartextOptions, []string{"server-name", "tls-version"})
+	tlsOptions = slices.Concat(modeOptions, verifyOptions, caOptions, certOptions, keyOptions, cleartextOptions, versionOptions, []string{"server-name"})
 )
+
+// verifyServer is the option of MariaDB's client for VERIFY_IDENTITY.
+const verifyServer = "ssl-verify-server-cert"
 
 const modeNames = "DISABLED, PREFERRED, REQUIRED, VERIFY_CA or VERIFY_IDENTITY"
 
@@ -84,10 +88,12 @@ func (f optionFile) tlsMode() (mode tlsMode, err error) {
 	case hasMode:
 		if mode = parseTLSMode("ssl-mode", value); mode == noTLSMode {
 			err = backend.InvalidURL("?defaults-file: ssl-mode in %s must be %s", f.path, modeNames)
+		} else if mode == tlsPreferred && f.enabled(verifyServer) { // a file for both clients
+			mode = tlsVerifyIdentity
 		}
 	case hasSSL && !f.enabled("ssl"):
 		mode = tlsDisabled
-	case f.enabled("ssl-verify-server-cert"):
+	case f.enabled(verifyServer):
 		mode = tlsVerifyIdentity
 	}
 	return mode, err
@@ -118,7 +124,7 @@ func (o *Options) setTLS(options map[string]string, file optionFile) error {
 	}
 	if err == nil && mode != tlsDisabled {
 		files.CA, files.Cert, files.Key = cmp.Or(files.CA, file.values["ssl-ca"]), cmp.Or(files.Cert, file.values["ssl-cert"]), cmp.Or(files.Key, file.values["ssl-key"])
-		err = o.encrypt(mode, files, cmp.Or(options["tls-version"], file.values["tls-version"]))
+		err = o.encrypt(mode, files, cmp.Or(firstOption(options, versionOptions), file.values["tls-version"]))
 	}
 	if err != nil {
 		return err
@@ -156,6 +162,8 @@ func (o *Options) encrypt(mode tlsMode, files backend.TLSFiles, versions string)
 		return nil
 	case mode == tlsRequired && files.CA == "":
 		c.InsecureSkipVerify = true
+	case mode < tlsVerifyIdentity && files.CA == "": // anybody can get a certificate from the authorities of the system
+		dbtls.VerifyNameIfAny(c)
 	case mode < tlsVerifyIdentity:
 		dbtls.VerifyChain(c)
 	}
