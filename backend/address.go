@@ -111,7 +111,7 @@ func (a *Address) readHosts(authority string, s Scheme) error {
 			}
 			addr, ok := hostPort(host, s.Port)
 			if !ok {
-				return InvalidURL("invalid host or port. Expected %s", s.Form)
+				return InvalidURL("invalid host or port. Expected %s. In a password, write / as %%2F and ? as %%3F", s.Form)
 			}
 			a.Hosts, a.Logins = append(a.Hosts, addr), append(a.Logins, login)
 		}

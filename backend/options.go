@@ -38,12 +38,15 @@ func urlOptions(query string, known, ignored []string) (map[string]string, error
 	return options, nil
 }
 
-// decodeOption decodes NAME=VALUE. In a password, a "+" is a plus sign, as it is before the "@".
+// decodeOption decodes NAME=VALUE. In a user, a password or a database, a "+" is a plus sign, as it is before the "?".
 func decodeOption(pair string) (name, value string, ok bool) {
 	name, value, _ = strings.Cut(pair, "=")
 	name, err := url.QueryUnescape(name)
 	if err != nil || strings.HasSuffix(name, "password") {
 		return name, decodeCredential(value), err == nil
+	}
+	if slices.Contains([]string{"user", "username", "dbname"}, name) {
+		value = strings.ReplaceAll(value, "+", "%2B")
 	}
 	value, err = url.QueryUnescape(value)
 	return name, value, err == nil && !strings.Contains(pair, ";")

@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/user"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -58,7 +59,8 @@ func readService(name string) (settings, error) {
 }
 
 // parseService returns the settings of a service, or nil if the file lacks it. For psql, the first value counts, and
-// errors in other services do not matter. Package pgservicefile differs in both.
+// errors in other services do not matter. Package pgservicefile differs in both. After a wrong line, it returns an error and the
+// other settings.
 func parseService(text, name, path string) (s settings, err error) {
 	for i, line := range strings.Split(text, "\n") {
 		line = strings.TrimSpace(line)
@@ -66,12 +68,12 @@ func parseService(text, name, path string) (s settings, err error) {
 		header, _, _ := strings.Cut(line, "]")
 		switch key, value = strings.TrimSpace(key), strings.TrimSpace(value); {
 		case strings.HasPrefix(line, "[") && s != nil:
-			return s, nil
+			return s, err
 		case strings.HasPrefix(header, "[") && strings.TrimSpace(header[1:]) == name:
 			s = settings{}
 		case s == nil, line == "", line[0] == '#', slices.Contains(ignoredParameters, key):
 		case !found || !slices.ContainsFunc(parameters, func(p parameter) bool { return p.name == key }):
-			return nil, backend.InvalidURL("line %d of %s is not NAME=VALUE with a parameter of psql", i+1, path)
+			err = cmp.Or(err, backend.InvalidURL("line %d of %s is not NAME=VALUE with a parameter of psql", i+1, path))
 		case s.has(key) && s.get(key) != value && slices.Contains([]string{"host", "hostaddr", "port", "dbname"}, key):
 			// Earlier releases have their locks there.
 			s[key] = setting{value, path, comesFrom(key, value, fmt.Sprintf("line %d of %s, which psql ignores as a repetition", i+1, path))}
@@ -79,7 +81,7 @@ func parseService(text, name, path string) (s settings, err error) {
 			s.add(key, value, path)
 		}
 	}
-	return s, nil
+	return s, err
 }
 
 func exists(path string) bool {
@@ -116,11 +118,14 @@ func storedPassword(path string, host pq.ConfigMultihost, database, user string)
 	}
 	// For psql, a backslash escapes any character. Package pgpassfile knows only these two.
 	escaped := strings.NewReplacer(`\\`, `\\`, `\:`, `\:`, `\`, "").Replace(string(text))
-	file, err := pgpassfile.ParsePassfile(strings.NewReader(escaped))
+	// The package would also trim the password, and skip a line with a sixth field. So each password gets an end mark.
+	entry := regexp.MustCompile(`(?m)^((?:(?:\\.|[^:\\\n])*:){4}(?:\\.|[^:\\\n])*).*$`)
+	file, err := pgpassfile.ParsePassfile(strings.NewReader(entry.ReplaceAllString(escaped, "$1|")))
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", path, err)
 	}
 	for _, e := range file.Entries {
+		e.Password = strings.TrimSuffix(e.Password, "|")
 		if e.Hostname == "localhost" && isSocket(host.Host) {
 			e.Hostname = host.Host
 		}

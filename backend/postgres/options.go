@@ -6,6 +6,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -69,6 +70,7 @@ func Open(raw string, s backend.Settings) (backend.Backend, error) {
 // ParseURL parses a backend URL. docs/backends/postgres.md describes them. What the URL does not
 // name comes from the service file and from PGHOST and its relatives. Errors are ErrInvalid.
 func ParseURL(raw string) (Options, error) {
+	raw = moveSocketToOptions(raw)
 	a, err := backend.ParseAddress(raw, schemes)
 	if err != nil {
 		return Options{}, err
@@ -91,6 +93,22 @@ func ParseURL(raw string) (Options, error) {
 	}
 	o.Server, err = o.settings.config()
 	return o, err
+}
+
+// moveSocketToOptions rewrites a URL whose host is an encoded directory, such as %2Frun%2Fpostgresql.
+func moveSocketToOptions(raw string) string {
+	if !strings.Contains(strings.ToUpper(raw), "%2F") {
+		return raw
+	}
+	m := regexp.MustCompile(`^([^/]*//(?:[^/?]*@)?)(%2[Ff][^/?:@&]*)(?::(\d+))?(/[^?]*)?(?:\?(.*))?$`).FindStringSubmatch(raw)
+	if m == nil {
+		return raw
+	}
+	start, dir, port, path, options := m[1], m[2], m[3], m[4], m[5]
+	if port != "" {
+		options += "&port=" + port
+	}
+	return start + path + "?host=" + strings.ReplaceAll(dir, "+", "%2B") + "&" + options
 }
 
 // urlSettings returns the settings that the URL itself has.

@@ -142,13 +142,18 @@ func (s settings) config() (c pq.Config, err error) {
 // sslMode returns the sslmode, whose default depends on other settings.
 func (s settings) sslMode() (pq.SSLMode, error) {
 	mode, direct := pq.SSLMode(s.get("sslmode")), s.get("sslnegotiation") == "direct"
+	inURL := func(name string, values ...string) bool {
+		return s.source(name) == fromURL && slices.Contains(values, s.get(name))
+	}
 	switch {
-	case s.get("sslrootcert") == systemRoots && mode != pq.SSLModeDisable: // anybody can get a certificate from those
-		return pq.SSLModeVerifyFull, nil
+	case s.get("sslrootcert") == systemRoots && mode != pq.SSLModeDisable, inURL("sslrootcert", systemRoots):
+		return pq.SSLModeVerifyFull, nil // anybody can get a certificate from those
 	case mode == "no-verify", mode == "" && (direct || s.get("requiressl") == "1"):
 		return pq.SSLModeRequire, nil
 	case direct && !requiresTLS(mode) && s.source("sslnegotiation") == s.source("sslmode"):
 		return mode, s.invalid("sslnegotiation", "needs sslmode=require or a stricter mode")
+	case !requiresTLS(mode) && (inURL("sslnegotiation", "direct") || inURL("requiressl", "1") || inURL("ssl", "true", "1")):
+		return pq.SSLModeRequire, nil
 	}
 	return cmp.Or(mode, pq.SSLModePrefer), nil
 }

@@ -90,7 +90,7 @@ func (s settings) complete() (doubts []string, err error) {
 func (s settings) namesServer() bool { return s.has("host") || s.has("hostaddr") }
 
 // environment returns the settings of PGSERVICE, and then those of the other variables. With a complete URL, it leaves out
-// a service that cannot be read, or that is for another server and account.
+// what cannot be read of a service, and a service for another server and account.
 func (s settings) environment() (settings, error) {
 	env := settings{}
 	if name := os.Getenv("PGSERVICE"); name != "" && !s.has("service") {
@@ -98,14 +98,14 @@ func (s settings) environment() (settings, error) {
 		complete := s.namesServer() && s.has("dbname")
 		elsewhere := complete && service.has("host") && service.get("host") != s.get("host")
 		switch {
-		case complete && err != nil, elsewhere && s.has("user") && (s.has("password") || s.get("user") != service.get("user")):
+		case elsewhere && s.has("user") && (s.has("password") || s.get("user") != service.get("user")):
 		case elsewhere: // it may be another name of the same host, with the only credentials
 			env = service
 			delete(env, "port")
-		case err != nil:
+		case err != nil && !complete:
 			return nil, err
 		default:
-			env = service
+			env.addAll(service)
 		}
 	}
 	for _, p := range parameters {

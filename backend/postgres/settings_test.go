@@ -55,10 +55,11 @@ func TestVersionsPsql(t *testing.T) {
 	psql := daemon.Find(t, "psql", "apt-get install postgresql-client")
 	one, two := postgrestest.Start(t, "password_encryption=scram-sha-256"), postgrestest.Start(t, "password_encryption=scram-sha-256")
 	one.Do("CREATE ROLE ann LOGIN PASSWORD 'first'", `CREATE ROLE bob LOGIN PASSWORD 'a:b\c'`)
-	two.Do("CREATE ROLE ann LOGIN PASSWORD 'second'")
-	fill := strings.NewReplacer("ONE", fmt.Sprint(one.Port), "TWO", fmt.Sprint(two.Port), "DOWN", fmt.Sprint(daemon.FreePort(t)), "DIR", two.Dir).Replace
+	two.Do("CREATE ROLE ann LOGIN PASSWORD 'second'", `CREATE ROLE "c+d" LOGIN PASSWORD 'third '`)
+	fill := strings.NewReplacer("ONE", fmt.Sprint(one.Port), "TWO", fmt.Sprint(two.Port), "DOWN", fmt.Sprint(daemon.FreePort(t)), "DIR", two.Dir,
+		"ENCODED", strings.ReplaceAll(two.Dir, "/", "%2F")).Replace
 	files, fromWindows := map[string]string{
-		".pgpass":          fill("# comment\n127.0.0.1:ONE:*:ann:first\n*:TWO:*:ann:second\n*:*:d:bob:" + `\a\:b\\c` + "\n"),
+		".pgpass":          fill("# comment\n127.0.0.1:ONE:*:ann:first\n*:TWO:*:ann:second:note\n*:*:*:c+d:third \n*:*:d:bob:" + `\a\:b\\c` + "\n"),
 		".pg_service.conf": fill("[broken]\nnonsense\n\n[own]\n# comment\nhost=127.0.0.1\nport=TWO\nuser=ann\nuser=none\ndbname=postgres\nkeepalives_idle=60\n"),
 		"pg_service.conf":  fill("[own]\nuser=none\n[system]\nhost=127.0.0.1\nport=ONE\nuser=bob\ndbname=d\n"),
 	}, map[string]string{}
@@ -68,7 +69,7 @@ func TestVersionsPsql(t *testing.T) {
 	for _, tt := range []struct{ url, variables string }{
 		{"ann@127.0.0.1:ONE/d", "PGSERVICE=own"}, {"127.0.0.1:ONE/d", "PGUSER=bob PGPORT=TWO PGDATABASE=postgres"},
 		{"ann@127.0.0.1", "PGPORT=TWO PGDATABASE=d"}, {"", "PGSERVICE=own PGPORT=ONE"}, {"?service=system", "PGSERVICE=own"},
-		{"localhost:TWO/d", "PGSERVICE=own"},
+		{"localhost:TWO/d", "PGSERVICE=own"}, {"127.0.0.1:TWO/d?user=c+d", ""}, {"ann@ENCODED:TWO/d?connect_timeout=20", ""},
 		{"127.0.0.1:ONE/d?service=own", ""}, {"ann@/d?host=DIR&port=TWO", ""}, {"127.0.0.1/d?user=ann&password=first&port=ONE&dbname=postgres", ""},
 		{"ann@127.0.0.1:DOWN,127.0.0.1:TWO/d", ""}, {"ann@localhost:TWO/d?hostaddr=127.0.0.1", "PGCLIENTENCODING=LATIN1 PGDATESTYLE=ISO"},
 	} {
@@ -95,6 +96,24 @@ func TestVersionsPsql(t *testing.T) {
 	}
 	if _, err := ask(t, use(t, fill("postgres://ann@127.0.0.1:ONE/d")), who); err != nil {
 		t.Errorf("with the variables of the job: %v", err)
+	}
+}
+
+func TestDemandForTLSStays(t *testing.T) {
+	files := map[string]string{".pg_service.conf": "[odd]\nreplication=false\nsslmode=require\n"}
+	for _, tt := range []struct{ options, variables, want string }{
+		{"sslrootcert=system", "PGSSLMODE=disable", "verify-full"},
+		{"sslnegotiation=direct", "PGSSLMODE=prefer", "require"},
+		{"sslnegotiation=direct", "PGSSLMODE=verify-full", "verify-full"},
+		{"requiressl=1", "PGSSLMODE=prefer", "require"},
+		{"sslmode=prefer&ssl=true", "", "require"},
+		{"", "PGSERVICE=odd", "require"},
+		{"sslmode=disable", "PGSSLROOTCERT=system PGREQUIRESSL=1", "disable"},
+	} {
+		setEnvironment(t, tt.variables, files)
+		if o, err := ParseURL("postgres://u@h/d?" + tt.options); string(o.Server.SSLMode) != tt.want || err != nil {
+			t.Errorf("%+v: %q, %v", tt, o.Server.SSLMode, err)
+		}
 	}
 }
 
