@@ -126,6 +126,12 @@ func newClient(o Options, clock *record.HTTPClock) (*client, error) {
 			*f.to = f.from
 		}
 	}
+	if u.TLSConfig.CAFile != "" || u.TLSConfig.Address != "" {
+		c.TLSConfig.InsecureSkipVerify = false // CONSUL_HTTP_SSL_VERIFY
+	}
+	if !strings.HasPrefix(c.Address, "unix://") && strings.ContainsAny(c.Address, "@?") { // errors would show it as a host name
+		return nil, fmt.Errorf("%w CONSUL_HTTP_ADDR: it must name only the agent. Use CONSUL_HTTP_TOKEN or CONSUL_HTTP_AUTH for credentials", backend.ErrInvalid)
+	}
 	if u.Token != "" || u.TokenFile != "" {
 		c.Token, c.TokenFile = u.Token, u.TokenFile
 	}

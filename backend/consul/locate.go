@@ -35,7 +35,7 @@ func (o *Options) agent() backend.Location {
 	if _, rest, ok := strings.Cut(l.Value, "://"); ok {
 		l.Value = rest
 	}
-	l.Value = l.Value[strings.LastIndexByte(l.Value, '@')+1:]
+	l.Value, _, _ = strings.Cut(l.Value[strings.LastIndexByte(l.Value, '@')+1:], "?")
 	return l
 }
 

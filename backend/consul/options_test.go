@@ -71,6 +71,29 @@ func TestEnvironment(t *testing.T) {
 	}
 }
 
+func TestAddressShowsNoSecret(t *testing.T) {
+	closed := daemon.ClosedAddr(t)
+	for _, address := range []string{"http://user:hunter2@" + closed, closed + "?token=hunter2"} {
+		t.Setenv("CONSUL_HTTP_ADDR", address)
+		b := open(t, "consul:///x", "")
+		if _, err := b.Inspect(t.Context()); !errors.Is(err, backend.ErrInvalid) || strings.Contains(fmt.Sprint(err, b.Locate("j")), "hunter2") {
+			t.Errorf("%s: %v, %v", address, err, b.Locate("j"))
+		}
+	}
+}
+
+func TestVariableDoesNotTurnOffTheAuthorityInTheURL(t *testing.T) {
+	agent := httptest.NewTLSServer(http.NotFoundHandler())
+	defer agent.Close()
+	stranger := filepath.Join(t.TempDir(), "ca")
+	daemon.Certificate(t, stranger, stranger+".key")
+	t.Setenv("CONSUL_HTTP_SSL_VERIFY", "false")
+	_, err := open(t, "consuls://"+agent.Listener.Addr().String()+"?ca="+stranger, "").Inspect(t.Context())
+	if err == nil || !strings.Contains(err.Error(), "certificate") {
+		t.Errorf("%v, want an untrusted certificate", err)
+	}
+}
+
 func TestLocate(t *testing.T) {
 	t.Setenv("CONSUL_HTTP_ADDR", "https://user:hunter2@c:1")
 	t.Setenv("CONSUL_NAMESPACE", "team")
