@@ -23,7 +23,10 @@ import (
 
 // Path is a backend with a single lock: the one that flock(1) takes on a file or directory. It writes nothing into the
 // file or beside it. So it has no fencing tokens and no last run, and knows holders only from the kernel.
-type Path struct{ path string }
+type Path struct {
+	given string // for system calls: the user may lack the right to search the parents of the working directory
+	path  string // absolute
+}
 
 var _ backend.Backend = (*Path)(nil)
 
@@ -32,6 +35,7 @@ func NewPath(path string) (*Path, error) {
 	if path == "" {
 		return nil, fmt.Errorf("%w path: it is empty", backend.ErrInvalid)
 	}
+	given := path
 	if !filepath.IsAbs(path) {
 		dir, err := os.Getwd()
 		if err != nil {
@@ -42,7 +46,7 @@ func NewPath(path string) (*Path, error) {
 	if !slices.Contains(strings.Split(path, "/"), "..") { // after a symbolic link, only the kernel can resolve ".."
 		path = filepath.Clean(path)
 	}
-	return &Path{path}, nil
+	return &Path{given, path}, nil
 }
 
 // Name returns the absolute path as a valid lock name, for requests and messages.
@@ -95,7 +99,7 @@ func (p *Path) Inspect(context.Context, ...string) ([]backend.Status, error) {
 func (p *Path) status() (s backend.Status, err error) {
 	s.Name = p.Name()
 	var st unix.Stat_t
-	if err := unix.Stat(p.path, &st); errors.Is(err, unix.ENOENT) {
+	if err := unix.Stat(p.given, &st); errors.Is(err, unix.ENOENT) {
 		return s, nil
 	} else if err != nil {
 		return s, p.failed("stat", err)
@@ -112,7 +116,7 @@ func (p *Path) status() (s backend.Status, err error) {
 	for i := range s.Waiters {
 		recognize(&s.Waiters[i].Owner)
 	}
-	if len(s.Holders) == 0 && !listsAllLocks(p.path) {
+	if len(s.Holders) == 0 && !listsAllLocks(p.given) {
 		s.Holders, err = p.probe()
 	}
 	return s, err
@@ -127,7 +131,7 @@ func recognize(o *backend.Owner) {
 
 // probe finds a holder that the kernel does not list. It locks a free file for a moment.
 func (p *Path) probe() ([]backend.Holder, error) {
-	fd, err := unix.Open(p.path, unix.O_RDONLY|unix.O_NOCTTY|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
+	fd, err := unix.Open(p.given, unix.O_RDONLY|unix.O_NOCTTY|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return nil, p.failed("open", err)
 	}
@@ -163,7 +167,7 @@ var _ backend.FileKeeper = (*pathLock)(nil)
 func (l *pathLock) Try(ctx context.Context) (backend.Hold, error) {
 	for {
 		if l.file == nil {
-			fd, err := kernellock.Open(l.path, l.access|unix.O_CLOEXEC|unix.O_NONBLOCK) // a named pipe must not block
+			fd, err := kernellock.Open(l.given, l.access|unix.O_CLOEXEC|unix.O_NONBLOCK) // a named pipe must not block
 			if err != nil {
 				return nil, l.failed("open", err)
 			}
@@ -203,7 +207,7 @@ func (l *pathLock) Withdraw(context.Context) {
 // replaced reports whether the path no longer names the open file.
 func (l *pathLock) replaced() bool {
 	var open, named unix.Stat_t
-	if err := errors.Join(unix.Fstat(int(l.file.Fd()), &open), unix.Stat(l.path, &named)); err != nil {
+	if err := errors.Join(unix.Fstat(int(l.file.Fd()), &open), unix.Stat(l.given, &named)); err != nil {
 		return errors.Is(err, unix.ENOENT) || errors.Is(err, unix.ENOTDIR) || errors.Is(err, unix.ESTALE)
 	}
 	return inodeOf(open) != inodeOf(named)

@@ -59,3 +59,17 @@ func TestReplacedPathIsLostAndItsWaiterLocksTheNewFile(t *testing.T) {
 	defer mustRelease(t, waiter.Hold(t))
 	mustBeBusy(t, p, request(p.Name(), shared))
 }
+
+// The absolute path may be unusable: a parent of the working directory was renamed, or the user may not search it.
+func TestRelativePathNeedsNoParents(t *testing.T) {
+	dir := t.TempDir()
+	t.Chdir(dir)
+	p := mustPath(t, "f")
+	if err := os.Rename(dir, dir+".moved"); err != nil {
+		t.Fatal(err)
+	}
+	h := backendtest.MustAcquire(t, p, backendtest.Request("f", backendtest.Exclusive))
+	if _, err := h.Renew(t.Context()); err != nil {
+		t.Error(err)
+	}
+}
