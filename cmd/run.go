@@ -3,6 +3,7 @@ package cmd
 import (
 	"errors"
 	"fmt"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -111,6 +112,7 @@ func (a *app) run(o *runOptions, summary *runSummary) error {
 	}
 	summary.acquired(locks)
 	a.noteShortGrace(o, locks[0].Lease())
+	syscall.Umask(relaxUmask())
 	out, err := session.Run(a.sessionLocks(b, locks), o.job(path, signals, guard), events)
 	summary.released(out.Renewals)
 	if err != nil {

@@ -84,7 +84,8 @@ func repeatedFlags(flags flagSet) string {
 			values = list.GetSlice()
 		}
 		value := values[0]
-		if len(values) > 1 || name != "namespace" && strings.ContainsAny(value, "@?=") {
+		isURL := name == "backend" || name == "backend-file" && strings.Contains(value, ":")
+		if len(values) > 1 || isURL && strings.ContainsAny(value, "@?=") {
 			value = "URL"
 		}
 		words.WriteString(" --" + name + " " + text.ShellQuote(value))
@@ -141,6 +142,7 @@ func (s *settings) environ() []string {
 
 // open connects to the lock service that the settings name.
 func (a *app) open() (backend.Backend, error) {
+	relaxUmask()
 	s := a.settings
 	switch s.backendSource {
 	case "--backend", "DLOCK_BACKEND":
