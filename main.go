@@ -1,3 +1,6 @@
+// Otherwise the Go runtime keeps files open, and the lock of dlock flock is not on descriptor 3, as scripts expect.
+//go:debug containermaxprocs=0
+
 // Command dlock runs a command while it holds a named lock.
 package main
 

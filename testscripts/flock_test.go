@@ -34,6 +34,7 @@ var flockForms = []struct{ what, script, want string }{
 	{"a script that locks itself", `echo '[ "$FLOCKER" != "$0" ] && exec env FLOCKER="$0" $A -en "$0" "$0" "$@" || :; $B -n "$0" true; echo $? $1' >s
 		chmod +x s; ./s arg`, "1 arg"},
 	{"a background job keeps the lock", `mkfifo p; $A f -c 'cat p &'; is $B -n f true; : >p; is $B f true`, "1 0"},
+	{"the lock is on descriptor 3", `exec 3>&- 4>&- 5>&-; for F in '' -F; do is $A $F f -c "$B -u 3; $B -n f true"; done`, "0 0"},
 	{"close", `mkfifo p; $A -o f -c 'cat p &'; is $B -n f true; : >p; is $A --close f $B -n f true`, "0 1"},
 	{"no fork", `is $A -F f -c "[ \$PPID = $$ ]"; is $A f -c "[ \$PPID = $$ ]"; is $A --no-fork f $B -n f true`, "0 1 1"},
 	{"the command outlives it", `mkfifo p; for s in TERM USR1; do is $A f -c "kill -$s \$PPID; cat p"; is $B -n f true; : >p; done`, "143 1 138 1"},
