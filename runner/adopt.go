@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 
 	"golang.org/x/sys/unix"
 
@@ -67,6 +68,16 @@ func (c *Command) TryLeave() error {
 		}
 		return s.leave()
 	})
+}
+
+// Awaits reports whether Wait waits for a process or for one of its ancestors, other than Spec.Process.
+func (c *Command) Awaits(pid int) (found bool) {
+	pids := append(proc.Ancestors(pid), pid)
+	_ = c.ask(func(s *script) error {
+		found = slices.ContainsFunc(s.awaited(), func(p proc.Process) bool { return slices.Contains(pids, p.PID) && lives(p) })
+		return nil
+	})
+	return found
 }
 
 // ask lets the loop call f, unless the job is ending.

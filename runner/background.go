@@ -27,7 +27,7 @@ func (c *child) isMember(p proc.Process) bool {
 // but only a daemon leaves the session. A nested dlock run may use our lock in any session.
 func (c *child) belongs(p proc.Process) bool {
 	session, _ := unix.Getsid(0)
-	return c.isMember(p) || p.Session == session || isNested(p)
+	return c.isMember(p) || p.Session == session || isNested(p) || c.interrupted() && c.sessions.abandoned(p.Session)
 }
 
 // alive returns the living processes of a scope.

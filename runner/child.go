@@ -21,6 +21,7 @@ type child struct {
 	status unix.WaitStatus
 	reaped bool // a child has ended since the last search for background processes
 
+	sessions   innerSessions    // as last seen while the command ran, and all since a signal
 	background []proc.Process   // processes that the command left, as last seen
 	reportAt   boottime.Instant // when to report them next
 
@@ -78,8 +79,24 @@ func (c *child) over() bool {
 	if c.exited && c.checkBackground() {
 		return true
 	}
+	c.noteSessions()
 	c.guard.tellKnown(c.adopted())
 	return false
+}
+
+func (c *child) noteSessions() {
+	if c.exited {
+		return
+	}
+	if !c.stop.terminated {
+		clear(c.sessions)
+	}
+	c.sessions.note(c.pid)
+}
+
+// interrupted reports whether the command was told to end, or was killed.
+func (c *child) interrupted() bool {
+	return c.stop.terminated || c.exited && wasKilled(resultOf(c.status))
 }
 
 // adopted returns the orphans of the command. All its other processes descend from these or from the command.

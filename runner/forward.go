@@ -17,6 +17,7 @@ func (c *child) handle(sig syscall.Signal) {
 		return
 	}
 	c.noteSignal(sig)
+	c.noteSessions()
 	if !c.stop.killAt.IsZero() && (sig == unix.SIGINT || sig == unix.SIGTERM) {
 		c.kill(Event{Kind: Killing, Signal: sig})
 		return

@@ -6,9 +6,11 @@ import (
 	"os"
 	"slices"
 	"strconv"
+	"strings"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/dlock/dlock/internal/flock"
 	"github.com/dlock/dlock/internal/proc"
 )
 
@@ -17,16 +19,26 @@ func procDir(pid int) string { return "/proc/" + strconv.Itoa(pid) }
 // isGuard reports whether a process is the guard process of any dlock run. Guard processes are
 // never killed: they end when their work is done.
 func isGuard(p proc.Process) bool {
-	if !sameProgram(p.PID) { // first, since reading a command line waits for a process that is busy with its memory
-		return false
-	}
-	args, err := os.ReadFile(procDir(p.PID) + "/cmdline")
-	return err == nil && string(args) == guardName+"\x00"
+	args, _ := dlockArgs(p)
+	return slices.Equal(args, []string{guardName})
 }
 
 // isNested reports whether a process is another dlock run. That run passes SIGTERM on to its
-// own command.
-func isNested(p proc.Process) bool { return sameProgram(p.PID) && !isGuard(p) }
+// own command, which dlock flock does not.
+func isNested(p proc.Process) bool {
+	args, isDlock := dlockArgs(p)
+	_, isFlock := flock.Arguments(args)
+	return isDlock && !isFlock && !slices.Equal(args, []string{guardName})
+}
+
+// dlockArgs returns the command line of a process, if that runs dlock.
+func dlockArgs(p proc.Process) (args []string, isDlock bool) {
+	if !sameProgram(p.PID) { // first, since reading a command line waits for a process that is busy with its memory
+		return nil, false
+	}
+	line, _ := os.ReadFile(procDir(p.PID) + "/cmdline")
+	return strings.Split(strings.TrimSuffix(string(line), "\x00"), "\x00"), true
+}
 
 // carries reports whether the environment that a process started with contains the mark.
 func carries(p proc.Process, mark string) bool {

@@ -26,6 +26,7 @@ type subject struct {
 	lastStep  uint64           // the start of its youngest child so far
 	heeded    []syscall.Signal // those of SIGHUP and SIGINT that it does not ignore
 	readsNull bool
+	sessions  innerSessions
 
 	endedAt boottime.Instant
 	outcome Result
@@ -41,7 +42,7 @@ func newSubject(p, script proc.Process) (*subject, bool) {
 	if !alive {
 		return nil, false
 	}
-	s := &subject{handle: h, script: script, subshell: p.Forked(), children: map[int]uint64{}, readsNull: p.ReadsNull()}
+	s := &subject{handle: h, script: script, subshell: p.Forked(), children: map[int]uint64{}, readsNull: p.ReadsNull(), sessions: innerSessions{}}
 	s.tree = newTree(p, os.Getpid(), ticks(boottime.Now()))
 	if s.isRun = isNested(p); !s.isRun && proc.ReadTag(p.PID) != p.Tag() { // otherwise its descendants get its own tag
 		s.tree.tag = script.Tag()
@@ -63,8 +64,11 @@ func (s *subject) update() {
 	switch now := boottime.Now(); {
 	case !s.ended():
 		children, _ := proc.Children(s.PID)
+		sessions := innerSessions{}
+		sessions.note(s.PID)
 		if lives(s.Process) {
 			s.noteChildren(children)
+			s.sessions = sessions
 			return
 		}
 		s.endedAt, s.outcome = now, exitResult(s.handle)
@@ -108,18 +112,20 @@ func (s *subject) noteChildren(pids []int) {
 
 // findSteps returns the processes to wait for after the subject was killed, or has ended in an unknown way.
 func (s *subject) findSteps() []proc.Process {
+	s.tree.adoptSessions(s.sessions)
 	left := s.tree.alive()
 	if lives(s.script) { // a subshell has the same tag as the rest of its script
 		rest := map[int]bool{s.script.PID: true}
 		mark(rest, proc.Descendants(left, s.script.PID, nil))
 		left = slices.DeleteFunc(left, func(p proc.Process) bool { return rest[p.PID] })
 	}
+	elsewhere := func(p proc.Process) bool { return p.Session != s.Session && !s.sessions.abandoned(p.Session) }
 	if s.outcome.CodeUnknown {
-		return slices.DeleteFunc(s.withoutBackground(left), func(p proc.Process) bool { return p.Session != s.Session })
+		return slices.DeleteFunc(s.withoutBackground(left), elsewhere)
 	}
 	return slices.DeleteFunc(left, func(p proc.Process) bool {
 		// A step may have its own session, as in "setsid STEP". Any other process there is a daemon.
-		return p.Session != s.Session && (s.children[p.PID] != p.Start || s.sentToBackground(p) || s.shielded(p))
+		return elsewhere(p) && (s.children[p.PID] != p.Start || s.sentToBackground(p) || s.shielded(p))
 	})
 }
 

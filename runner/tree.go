@@ -70,15 +70,34 @@ func (t *processTree) alive() []proc.Process {
 	}
 }
 
+// orphans returns PIDs among which are the orphans of the tree.
+func (t *processTree) orphans() []int {
+	return proc.Orphans(append(proc.Ancestors(os.Getpid()), t.reapers...)...)
+}
+
 // taggedOrphans returns the PIDs of processes that may be orphans of the tree, by their tags.
 func (t *processTree) taggedOrphans() map[proc.Tag][]int {
 	orphans := map[proc.Tag][]int{}
-	for _, pid := range proc.Orphans(append(proc.Ancestors(os.Getpid()), t.reapers...)...) {
+	for _, pid := range t.orphans() {
 		if tag := proc.ReadTag(pid); tag != 0 {
 			orphans[tag] = append(orphans[tag], pid)
 		}
 	}
 	return orphans
+}
+
+// adoptSessions adds the orphans of abandoned sessions, whose tags su may have reset.
+func (t *processTree) adoptSessions(sessions innerSessions) {
+	if len(sessions) == 0 {
+		return
+	}
+	for _, pid := range t.orphans() {
+		if id, err := unix.Getsid(pid); err == nil && sessions.abandoned(id) {
+			if p, err := proc.Get(pid); err == nil {
+				t.remember(p)
+			}
+		}
+	}
 }
 
 // claim moves the orphans with one of the tags to the members, and reports whether one of them is new.

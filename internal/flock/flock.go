@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -44,6 +45,20 @@ type failure struct {
 
 func fail(code int, format string, args ...any) *failure {
 	return &failure{code, fmt.Sprintf(format, args...)}
+}
+
+// Name is the subcommand, and the name of a link that starts it.
+const Name = "flock"
+
+// Arguments returns the arguments for Run, if a whole command line of dlock asks for flock.
+func Arguments(argv []string) (args []string, isFlock bool) {
+	switch {
+	case len(argv) > 0 && strings.HasSuffix("/"+argv[0], "/"+Name):
+		return argv[1:], true
+	case len(argv) > 1 && argv[1] == Name:
+		return argv[2:], true
+	}
+	return nil, false
 }
 
 // Run executes the arguments after the word flock, and returns the exit code. With --no-fork, the command replaces this

@@ -6,24 +6,21 @@ package early
 
 import (
 	"os"
-	"strings"
 
 	"github.com/dlock/dlock/internal/flock"
 )
 
-const name = "flock"
-
 // Args returns the arguments of dlock. If it was started through a link named flock, they begin with that word.
 func Args() []string {
-	if strings.HasSuffix("/"+os.Args[0], "/"+name) {
-		return append([]string{name}, os.Args[1:]...)
+	if args, isFlock := flock.Arguments(os.Args); isFlock {
+		return append([]string{flock.Name}, args...)
 	}
 	return os.Args[1:]
 }
 
 func init() {
-	if args := Args(); len(args) > 0 && args[0] == name {
-		if code, request := flock.Run(args[1:], os.Stdout, os.Stderr); request == flock.None {
+	if args, isFlock := flock.Arguments(os.Args); isFlock {
+		if code, request := flock.Run(args, os.Stdout, os.Stderr); request == flock.None {
 			os.Exit(code)
 		}
 	}
