@@ -91,6 +91,11 @@ func (a *app) reuseFor(o *acquireOptions, task background.Task, signals *runner.
 		if hold, err = acquire.Reuse(ctx, b, req); hold == nil || err != nil {
 			return err
 		}
+		h, _ := acquire.HolderOf(ctx, b, o.name, hold.Grant().Token)
+		if owner.LeftSession(task.Process, h.Owner) {
+			a.ui.warn(o.name, "this script has left the session of the outer dlock run, which does not wait for it. "+
+				"It may outlast the lock; start it with dlock run --reentrant")
+		}
 		return joinOuter(ctx, hold.Grant().Token, task)
 	})
 	if hold == nil || err != nil {
@@ -156,7 +161,7 @@ func (a *app) keepLock(o *acquireOptions, link *background.Link, signals *runner
 	}
 	var out session.Outcome
 	defer func() { requests.Close(out.ReleaseErr) }()
-	run := &runOptions{lockFlags: o.lockFlags, name: o.name, grace: o.grace, maxRun: o.maxRun, onLost: "kill"}
+	run := &runOptions{lockFlags: o.lockFlags, name: o.name, grace: o.grace, maxRun: o.maxRun, onLost: "kill", subshell: len(link.Subshells) > 0}
 	events := &runEvents{ui: a.ui, opts: run}
 	locks, err := a.takeForJob(b, []backend.Request{req}, run, signals, events)
 	if err != nil {

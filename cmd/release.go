@@ -84,7 +84,9 @@ func (a *app) release(o *releaseOptions) error {
 	ctx, cancel := context.WithTimeout(context.Background(), serviceLimit)
 	defer cancel()
 	hold, err := o.attach(ctx, b, 0)
-	if err == nil {
+	if err == nil && acquire.IsInherited(o.token.value) {
+		return usageError("still in use by the dlock run --token that has started this process; release the lock after that step")
+	} else if err == nil {
 		err = hold.Release(ctx, nil)
 	} else if errors.Is(err, backend.ErrRunning) {
 		err = acquire.ReleaseEarly(ctx, b, o.name, o.token.value)

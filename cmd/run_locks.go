@@ -65,7 +65,7 @@ func (a *app) takeForJob(b backend.Backend, reqs []backend.Request, o *runOption
 		locks = append(locks, session.Lock{Name: req.Name, Mode: req.Mode, Schedule: job})
 	}
 	options := a.waitOptions(b, &o.lockFlags, signals, events.keep)
-	options.MinHold = o.minHold > 0
+	options.MinHold, options.Subshell = o.minHold > 0, o.subshell
 	taken, err := a.lock(b, reqs, &o.lockFlags, options)
 	if err != nil {
 		return nil, err

@@ -30,6 +30,7 @@ type Options struct {
 	Wait       time.Duration // for all locks together; 0: no limit
 	MaxWaiters int           // give up if so many others wait already; 0: no limit
 	MinHold    bool          // the holder probably uses --min-hold, since this run does
+	Subshell   bool          // of a script, whose other subshells may wait for the lock too
 	Signals    *runner.Signals
 	Progress   func(name string) Progress
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"strings"
 	"time"
 
 	"github.com/dlock/dlock/backend"
@@ -43,25 +42,6 @@ func Reuse(ctx context.Context, b backend.Backend, req backend.Request) (backend
 		return nil, nil
 	}
 	return hold, err
-}
-
-// parent finds the holder for which this process would wait without end.
-func parent(holders []backend.Holder) (backend.Holder, bool) {
-	if h, found := owner.Parent(holders); found {
-		return h, true
-	}
-	return inherited(holders)
-}
-
-// inherited finds the lock of a dlock run --token that has started this process. The service does not know that run, so
-// only the token in the environment shows it.
-func inherited(holders []backend.Holder) (backend.Holder, bool) {
-	for _, h := range holders {
-		if lendable(h) && strings.Contains(os.Getenv("DLOCK_HELD"), `"token":"`+h.Token+`"`) {
-			return h, true
-		}
-	}
-	return backend.Holder{}, false
 }
 
 // outerHold is a lock that another dlock of this host keeps. That dlock also stops this process in time.

@@ -77,6 +77,7 @@ func (w *waiter) acquire(ctx context.Context, req backend.Request, r *replacer) 
 		}
 		watching = true
 		w.watch(ctx, req, r, leave)
+		go leaveIfAwaited(ctx, wait.Holders, leave)
 		return nil
 	}
 	return held.Await(ctx, overtime, func() (backend.Hold, error) { return w.b.Acquire(ctx, req) })
@@ -113,6 +114,9 @@ func (w *waiter) watch(ctx context.Context, req backend.Request, r *replacer, le
 	}
 	if r != nil {
 		go r.watch(ctx, leave)
+	}
+	if w.o.Subshell {
+		go leaveIfOwnScript(ctx, look, leave)
 	}
 	if w.o.MinHold && req.TailIsBusy {
 		go leaveAtMinHold(ctx, look, req, leave)

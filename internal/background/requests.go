@@ -51,6 +51,9 @@ func (r *Requests) Join(pid int) error {
 	return forClient(r.command.Join(p))
 }
 
+// Awaits implements keeper.Handler.
+func (r *Requests) Awaits(pid int) bool { return r.command.Awaits(pid) }
+
 // Release implements keeper.Handler.
 func (r *Requests) Release() error {
 	if err := r.command.TryLeave(); err != nil {

@@ -28,6 +28,7 @@ type action string
 const (
 	join    action = "join"
 	release action = "release"
+	awaits  action = "awaits"
 )
 
 // request and answer are the only messages of a connection. The two sides may be different releases.
@@ -55,6 +56,11 @@ func address(token string) string {
 // Join makes the keeper of a token keep its lock until the process pid has ended, and stop that process after a loss.
 func Join(ctx context.Context, token string, pid int) error {
 	return send(ctx, request{Action: join, Token: token, PID: pid, Namespace: proc.Namespace()})
+}
+
+// Awaits reports whether the keeper of a token keeps its lock until this process has ended.
+func Awaits(ctx context.Context, token string) bool {
+	return send(ctx, request{Action: awaits, Token: token}) == nil
 }
 
 // Release makes the keeper of a token release its lock and leave its script alone. It returns after the release.

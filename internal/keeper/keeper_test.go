@@ -16,8 +16,9 @@ import (
 // answers is a Handler that returns these errors.
 type answers struct{ join, release error }
 
-func (a answers) Join(int) error { return a.join }
-func (a answers) Release() error { return a.release }
+func (a answers) Join(int) error    { return a.join }
+func (answers) Awaits(pid int) bool { return pid == 7 }
+func (a answers) Release() error    { return a.release }
 
 func TestErrorsReachTheClient(t *testing.T) {
 	token := uuid.NewString()
@@ -57,6 +58,8 @@ func TestPermissions(t *testing.T) {
 		{request{join, "t", 7, here}, other, true},
 		{request{join, "t", 8, here}, other, false},
 		{request{join, "t", 7, "pid:[1]"}, same, false},
+		{request{awaits, "t", 0, ""}, other, true},
+		{request{awaits, "t", 0, ""}, peer{8, true}, false},
 		{request{"later", "t", 0, ""}, same, false},
 	} {
 		if err := (&Server{token: "t"}).carryOut(c.request, c.from, answers{}); (err == nil) != c.allowed {

@@ -16,6 +16,8 @@ import (
 type Handler interface {
 	// Join returns when the lock is kept for the process too.
 	Join(pid int) error
+	// Awaits reports whether the lock is kept until the process has ended.
+	Awaits(pid int) bool
 	// Release returns when the lock is released.
 	Release() error
 }
@@ -93,6 +95,10 @@ func (s *Server) carryOut(r request, from peer, h Handler) error {
 		return ErrNotFound
 	case r.Action == join && (from.trusted || r.PID == from.pid):
 		return h.Join(r.PID)
+	case r.Action == awaits && h.Awaits(from.pid):
+		return nil
+	case r.Action == awaits:
+		return ErrNotFound
 	case !from.trusted:
 		return errors.New("no permission: another user has taken this lock with --pid")
 	case r.Action == release:

@@ -75,8 +75,11 @@ func SameProcess(a, b backend.Owner) bool {
 }
 
 // Parent finds a dlock run that started this process, directly or indirectly, among the holders. Waiting for
-// it would never end.
+// it would never end. A script that has become this process through exec counts too.
 func Parent(holders []backend.Holder) (backend.Holder, bool) {
+	if h, found := holderAmong(holders, []int{os.Getpid()}); found && h.Owner.Watched {
+		return h, true
+	}
 	return holderAmong(holders, proc.Ancestors(os.Getpid()))
 }
 

@@ -57,3 +57,15 @@ func EndsContainer(script proc.Process) bool {
 func SameJob(pid int) bool {
 	return slices.Contains(proc.Ancestors(os.Getpid()), pid) && proc.ReadTag(pid) == proc.ReadTag(os.Getpid())
 }
+
+// LeftSession reports whether a dlock run would take the script for a daemon, and so release its lock without waiting for it.
+// That does not matter if another dlock run stands between them, or su, which waits for its command.
+func LeftSession(script proc.Process, run backend.Owner) bool {
+	outer, err := proc.Get(run.PID)
+	if err != nil || run.Kind != backend.Run || run.Watched || !isHere(run) || script.Session == outer.Session {
+		return false
+	}
+	leader, _ := proc.Get(script.Session)
+	waiter, _, _ := strings.Cut(proc.Command(leader.PPID), " ")
+	return proc.ReadTag(script.PID) == outer.Tag() && !slices.Contains([]string{"su", "runuser", "sudo"}, filepath.Base(waiter))
+}

@@ -1,0 +1,57 @@
+package acquire
+
+import (
+	"context"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/backend/contend"
+	"github.com/dlock/dlock/internal/keeper"
+	"github.com/dlock/dlock/internal/owner"
+)
+
+// parent finds the holder for which this process would wait without end.
+func parent(holders []backend.Holder) (backend.Holder, bool) {
+	if h, found := owner.Parent(holders); found {
+		return h, true
+	}
+	return inherited(holders)
+}
+
+// inherited finds the lock of a dlock run --token that has started this process. The service does not know that run, so
+// only the token in the environment shows it.
+func inherited(holders []backend.Holder) (backend.Holder, bool) {
+	for _, h := range holders {
+		if lendable(h) && IsInherited(h.Token) {
+			return h, true
+		}
+	}
+	return backend.Holder{}, false
+}
+
+// IsInherited reports whether this process was started under the lock with this token.
+func IsInherited(token string) bool {
+	return strings.Contains(os.Getenv("DLOCK_HELD"), `"token":"`+token+`"`)
+}
+
+// leaveIfAwaited ends the wait of a script's background job if the script is killed. Its lock then stays until that job has
+// ended. This asks only the keeper, and not the service.
+func leaveIfAwaited(ctx context.Context, holders []backend.Holder, leave func(error)) {
+	h, found := owner.Enclosing(holders, os.Getpid())
+	for found && contend.Sleep(ctx, time.Second) == nil {
+		if keeper.Awaits(ctx, h.Token) {
+			leave(&ParentError{h})
+		}
+	}
+}
+
+// leaveIfOwnScript ends the wait of a subshell when another subshell has taken the lock for the same script.
+func leaveIfOwnScript(ctx context.Context, look looker, leave func(error)) {
+	for v := range look.repeat(ctx, time.Second, 10*time.Second) {
+		if h, found := parent(v.holders); found && len(v.holders) == 1 {
+			leave(&ParentError{h})
+		}
+	}
+}
