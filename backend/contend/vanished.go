@@ -23,6 +23,9 @@ func (s *LastSeen) Held(holders []backend.Holder, ttl time.Duration) {
 	s.holders, s.ttl = holders, ttl
 }
 
+// MayHold notes, until the next Held, the TTL of a waiter that may become a holder unseen.
+func (s *LastSeen) MayHold(ttl time.Duration) { s.ttl = max(s.ttl, min(ttl, backend.MaxTTL)) }
+
 // Vanished notes that the service has lost the lock, or has gone back to an earlier state. A holder may have renewed
 // its lease just before, so a whole TTL counts from now. Without another Held, a second call changes nothing.
 func (s *LastSeen) Vanished() {

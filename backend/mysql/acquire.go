@@ -1,6 +1,7 @@
 package mysql
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math/rand/v2"
@@ -26,7 +27,8 @@ type acquisition struct {
 	seen    *state           // the lock at the last look
 	newest  uint64           // the highest version of the row that it has seen
 	lost    contend.LastSeen // the holders of a row that has vanished
-	waiting record.Time      // when the wait began, on the server's clock
+	restart restart
+	waiting record.Time // when the wait began, on the server's clock
 
 	maybeTaken bool       // a Try that failed may have taken the lock
 	abandoned  []*session // closed connections whose last statement may still run
@@ -85,6 +87,7 @@ func (a *acquisition) connect(ctx context.Context) (err error) {
 		return nil
 	}
 	a.abandon()
+	a.restart.possible = a.seen != nil
 	if a.s, err = a.b.session(ctx); err == nil && a.locksRow() {
 		err = a.s.refuseClusters(ctx)
 	}
@@ -130,7 +133,7 @@ func (a *acquisition) take(ctx context.Context) (backend.Hold, error) {
 
 // obstacle returns what keeps the request out, apart from the holders in the row.
 func (a *acquisition) obstacle(ctx context.Context, st *state, claim record.Claim) error {
-	switch vanished := a.lost.Busy(); {
+	switch vanished := cmp.Or(a.lost.Busy(), a.restart.before.Busy()); {
 	case st.readOnly:
 		return a.b.isReplica()
 	case vanished != nil:
@@ -145,7 +148,10 @@ func (a *acquisition) obstacle(ctx context.Context, st *state, claim record.Clai
 
 // look reads the lock, and takes it in the same round trip if that is possible.
 func (a *acquisition) look(ctx context.Context) (st *state, err error) {
-	if a.req.Mode.Kind == backend.Exclusive && a.lost.Left() == 0 {
+	if err := a.checkRestart(ctx); err != nil {
+		return nil, err
+	}
+	if a.req.Mode.Kind == backend.Exclusive && a.lost.Left()+a.restart.before.Left() == 0 {
 		st, err = a.takeFreeRow(ctx)
 	}
 	if err == nil && st == nil || number(err) == noSuchTable || number(err) == noSuchColumn {
@@ -215,9 +221,12 @@ func (a *acquisition) behindOthers(ctx context.Context, st *state, claim record.
 	return busy
 }
 
-// busy describes the holders and the waiters.
+// busy describes the holders and the waiters. Each of those may get the lock before this request looks again.
 func (a *acquisition) busy(ctx context.Context, st *state) (*backend.BusyError, error) {
 	waiting, err := a.s.waiters(ctx, a.lock.queueLock)
+	for _, w := range waiting {
+		a.lost.MayHold(cmp.Or(w.TTL, a.req.TTL))
+	}
 	return &backend.BusyError{Holders: st.holders(), Ahead: len(waiting)}, err
 }
 

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/backendtest"
@@ -28,7 +29,7 @@ func FuzzNote(f *testing.F) {
 		}
 		b := &Backend{opts: Options{Namespace: ns}}
 		owner := backend.Owner{Kind: backend.Run, User: strings.ToValidUTF8(user, ""), Reason: strings.ToValidUTF8(reason, ""), PID: 7}
-		want := note{ns, name, backend.Mode{Kind: backend.Slots, N: 3}, record.Time(since), owner}
+		want := note{ns, name, backend.Mode{Kind: backend.Slots, N: 3}, record.Time(since), owner, time.Minute}
 		comment := want.comment(b.lockID(name).queueLock)
 		inside := strings.TrimSuffix(strings.TrimPrefix(comment, "/* "), " */")
 		if strings.ContainsAny(inside, "?*'`#;") || strings.Contains(inside, "--") || strings.ContainsFunc(inside, func(r rune) bool { return r < ' ' || r >= 0x7f }) {

@@ -83,6 +83,36 @@ func TestVersionsRestore(t *testing.T) {
 	backendtest.MustRelease(t, backendtest.MustAcquire(t, b, exclusive("j")))
 }
 
+// TestVersionsRestartFromBackup goes back to a row that is newer than the one that the waiter has seen. The
+// waiter has never seen the holder either.
+func TestVersionsRestartFromBackup(t *testing.T) {
+	t.Parallel()
+	server := mysqltest.Start(t)
+	conn := server.Conn("d")
+	join := func(position int, ttl time.Duration) *backendtest.Waiter {
+		w := backendtest.Wait(t, use(t, server.URL("d")), leaseOf("j", backendtest.Exclusive, ttl))
+		backendtest.Eventually(t, "the waiter has stopped reading the row", func() bool {
+			return conn.Number("SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE STATE = 'User lock'") == position
+		})
+		return w
+	}
+	first := backendtest.MustAcquire(t, use(t, server.URL("d")), leaseOf("j", backendtest.Exclusive, 6*time.Second))
+	ahead, waiter := join(1, 12*time.Second), join(2, 6*time.Second)
+	backendtest.MustRelease(t, first)
+	h := ahead.Hold(t)
+	lease, err := h.Renew(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	conn.Do("UPDATE dlock_lock SET token = '', holders = '', updated_at = updated_at - INTERVAL 1 HOUR")
+	server.Restart()
+	next := waiter.Hold(t)
+	if early := lease.Deadline().Sub(boottime.Now()); early > 0 {
+		t.Errorf("the waiter came %v before the end of the lease", early)
+	}
+	backendtest.MustRelease(t, next)
+}
+
 // TestVersionsReplica checks that dlock writes nothing on a read-only server, even as an administrator.
 func TestVersionsReplica(t *testing.T) {
 	t.Parallel()

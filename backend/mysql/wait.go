@@ -39,7 +39,7 @@ func (a *acquisition) Wait(ctx context.Context) error {
 	if a.waiting == 0 {
 		a.waiting = a.seen.now
 	}
-	comment := note{a.lock.ns, a.lock.name, a.req.Mode, a.waiting, a.req.Owner}.comment(a.lock.queueLock)
+	comment := note{a.lock.ns, a.lock.name, a.req.Mode, a.waiting, a.req.Owner, a.req.TTL}.comment(a.lock.queueLock)
 	stop := a.s.watch(ctx, min(max(a.req.TTL/2, fastestCheck), slowestCheck))
 	defer stop()
 	if !a.s.hasQueueLock {
@@ -160,6 +160,7 @@ type note struct {
 	Mode  backend.Mode  `json:"mode"`
 	Since record.Time   `json:"since"`
 	Owner backend.Owner `json:"owner"`
+	TTL   time.Duration `json:"ttl,omitempty"` // missing in earlier releases
 }
 
 const noteMark = "dlock-wait "
