@@ -10,11 +10,14 @@ import (
 )
 
 // faults lists the tests for which the service can change its data behind the back of its clients.
-func (s Service) faults() (tests []test) {
+func (s Service) faults(l backend.Limits) (tests []test) {
 	if s.Wipe != nil {
 		tests = append(tests,
 			test{"a waiter honours a lease that vanished", vanishedLease, nil},
 			test{"fencing tokens grow after a wipe", fenceAfterWipe, nil})
+	}
+	if s.Wipe != nil && !l.Unordered && !l.NoDeadline {
+		tests = append(tests, test{"a waiter honours the longer lease of the waiter ahead", vanishedAfterHandOver, nil})
 	}
 	if s.Newer != nil {
 		tests = append(tests, test{"a newer format is refused and left alone", newerFormat, nil})
@@ -67,7 +70,12 @@ func vanishedLease(t *testing.T, e *env) {
 	h := MustAcquire(t, holder, req)
 	next := Request("j", Exclusive)
 	next.TTL = req.TTL
-	w := e.wait(t, next, 1)
+	wipeUnder(t, e, holder, h, e.wait(t, next, 1))
+}
+
+// wipeUnder checks that w gets the lock only after the deadline of h, which belongs to the client holder.
+func wipeUnder(t *testing.T, e *env, holder backend.Backend, h backend.Hold, w *Waiter) {
+	t.Helper()
 	lease, err := h.Renew(t.Context())
 	if err != nil {
 		t.Fatalf("renew: %v", err)
@@ -83,6 +91,21 @@ func vanishedLease(t *testing.T, e *env) {
 		t.Errorf("fencing token %d after %d", got.Grant().Fence, h.Grant().Fence)
 	}
 	MustRelease(t, got)
+}
+
+// vanishedAfterHandOver wipes the lock before the last waiter has had a reason to look at the new holder.
+func vanishedAfterHandOver(t *testing.T, e *env) {
+	withTTL := func(more time.Duration) backend.Request {
+		req := Request("j", Exclusive)
+		req.TTL = max(e.limits.MinTTL, 6*time.Second) + more
+		return req
+	}
+	first, second := e.acquire(t, withTTL(0)), e.Dial(e.namespace)
+	ahead := Wait(t, second, withTTL(5*time.Second))
+	e.inQueue(t, "j", 1)
+	last := e.wait(t, withTTL(0), 2)
+	MustRelease(t, first)
+	wipeUnder(t, e, second, ahead.Hold(t), last)
 }
 
 func fenceAfterWipe(t *testing.T, e *env) {

@@ -42,7 +42,7 @@ type Service struct {
 func Run(t *testing.T, namespace string, fresh func(t *testing.T) Service) {
 	first := &env{Service: fresh(t), namespace: namespace}
 	limits := first.client(t).Limits()
-	for _, test := range append(conformance(limits), first.faults()...) {
+	for _, test := range append(conformance(limits), first.faults(limits)...) {
 		t.Run(test.name, func(t *testing.T) {
 			e := &env{Service: fresh(t), namespace: namespace, limits: limits}
 			t.Parallel() // after fresh, which need not be safe for concurrent use

@@ -19,7 +19,7 @@ end
 local function answer_busy(ahead, poll)
   save()
   local answer = { 'busy', micros, ahead, poll or pause(mode), holders(16) }
-  if stay >= 0 then answer[6], answer[7] = observe(witness, poll and 0 or stay) end
+  if stay >= 0 then answer[6], answer[7] = observe(witness, poll and 0 or stay, ahead) end
   return answer
 end
 

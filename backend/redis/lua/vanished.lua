@@ -33,12 +33,16 @@ local function cover(name, ms)
   return true
 end
 
--- Stores the next witness, and returns what the waiter sees now and the longest TTL of the holders.
-local function observe(witness, stay)
+-- Stores the next witness, and returns what the waiter sees now and the longest TTL of the holders and of the first
+-- waiters ahead, which may get the lock before it asks again.
+local function observe(witness, stay, ahead)
   local number = witness_number(witness)
   if not redis.pcall('set', WITHDRAWN, 'asked ' .. number + 1, 'px', WITNESS_TTL).err then number = number + 1 end
   local lease = held and math.max(time_left(), 0) or 0
   local ttl = lease
   for _, h in ipairs(holders(BATCH)) do ttl = math.max(ttl, string.match(h[1], '^%S+ %d+ %S+ %S+ (%d+)') or 0) end
+  for _, token in ipairs(ahead > 0 and not old_queue and redis.call('lrange', QUEUE, 0, math.min(ahead, BATCH) - 1) or {}) do
+    ttl = math.max(ttl, string.match(redis.call('hget', STATE, 'w:' .. token) or '', '^%d+ %d+ %S+ (%d+)') or 0)
+  end
   return string.format('%d %.0f %.0f %.0f', number, tonumber(fence) or 0, now + lease, now + stay), ttl
 end
