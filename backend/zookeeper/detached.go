@@ -75,15 +75,17 @@ func (h *detachedHold) Grant() backend.Grant {
 	return backend.Grant{Token: h.entry.token, Fence: h.fence, Lease: h.lease}
 }
 
-// connect makes h use the common session, since the one before may have ended.
-func (h *detachedHold) connect() (err error) {
+// connected returns a copy of h with the common session, since the one before may have ended. h stays as it is, since a
+// renewal may still run during the next request.
+func (h detachedHold) connected() (_ *detachedHold, err error) {
 	h.s, err = h.b.shared()
-	return err
+	return &h, err
 }
 
 // Renew extends the lease. It also works after the end of the lease, until a waiter has deleted the lock.
 func (h *detachedHold) Renew(ctx context.Context) (backend.Lease, error) {
-	if err := h.connect(); err != nil {
+	h, err := h.connected()
+	if err != nil {
 		return backend.Lease{}, err
 	}
 	return h.extend(ctx, h.b.clock())
@@ -116,7 +118,8 @@ func (h *detachedHold) extend(ctx context.Context, sent boottime.Instant) (backe
 // Release deletes the lock. No command ran under it.
 func (h *detachedHold) Release(ctx context.Context, _ *backend.Result) error {
 	return contend.Release(ctx, func(ctx context.Context) error {
-		if err := h.connect(); err != nil {
+		h, err := h.connected()
+		if err != nil {
 			return err
 		}
 		if _, err := h.read(ctx, h.entry); queued.IsNewer(err) {
