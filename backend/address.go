@@ -69,7 +69,9 @@ func ParseAddress(raw string, schemes []Scheme) (Address, error) {
 		return a, misplacedOption()
 	}
 	a.Path = decoded
-	if err := a.readHosts(authority, s); err != nil {
+	if err := a.readHosts(authority, s); err != nil && strings.Contains(query, "@") {
+		return a, fmt.Errorf("%w. In a password, write / as %%2F and ? as %%3F", err)
+	} else if err != nil {
 		return a, err
 	}
 	return a, a.readOptions(query, s)
@@ -111,7 +113,7 @@ func (a *Address) readHosts(authority string, s Scheme) error {
 			}
 			addr, ok := hostPort(host, s.Port)
 			if !ok {
-				return InvalidURL("invalid host or port. Expected %s. In a password, write / as %%2F and ? as %%3F", s.Form)
+				return InvalidURL("invalid host or port. Expected %s", s.Form)
 			}
 			a.Hosts, a.Logins = append(a.Hosts, addr), append(a.Logins, login)
 		}
