@@ -191,6 +191,9 @@ func (h *history) run(steps int) {
 		h.take, h.take, h.take, h.wait, h.wait, h.wait, h.renew, h.renew, h.release, h.release,
 		h.withdraw, h.revoke, h.foreign, h.remove, h.subscribe, h.subscribe, h.pass, h.pass, h.pass,
 	}
+	if h.random.IntN(8) == 0 { // one job that runs again and again, which the short scripts serve
+		h.tokens, ops = h.tokens[:1], []func(){h.take, h.release}
+	}
 	for range steps {
 		h.told = nil
 		ops[h.random.IntN(len(ops))]()
