@@ -40,6 +40,7 @@ func TestMain(m *testing.M) {
 	}
 	// Under nohup(1) our children would ignore SIGHUP. If we catch it, they get the default action.
 	signal.Notify(make(chan os.Signal, 1), unix.SIGHUP)
+	_ = os.Setenv("GORACE", "atexit_sleep_ms=0") // else the race detector adds a second to each run
 	// go test records each file that a test opens, to cache results. These tests open so many in /proc that this takes
 	// half a minute.
 	flag.Parse()
