@@ -103,10 +103,11 @@ test-versions:
 # Most tests wait for leases, so more of them run at once than there are CPUs.
 FULLFLAGS = -vet=off -tags full -count=1 -parallel 4 -timeout 120m
 
+# With the race detector, the tests in testscripts repeat no more than in "make test". Their long pass comes last.
 full: consul test-kubernetes
 	./tools/install-deps full
 	CGO_ENABLED=1 DLOCK_FULL=1 go test $(FULLFLAGS) -race ./...
-	DLOCK_FULL=1 go test $(FULLFLAGS) ./testscripts
+	DLOCK_FULL=1 go test $(FULLFLAGS) -parallel 8 ./testscripts
 
 torture: consul
 	./tools/install-deps test

@@ -72,10 +72,7 @@ func TestAcquirePidLeavesASuspendedJobAlone(t *testing.T) {
 
 // killAround lets scripts compete for a lock, and calls one of kills at random for the script that is inside.
 func killAround(t *testing.T, url string, kills ...func(t *testing.T, script int)) {
-	rounds := 20
-	if os.Getenv("DLOCK_FULL") != "" {
-		rounds = 200
-	}
+	rounds := repetitions(20, 200)
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "script"), []byte(lockedScript), 0o600); err != nil {
 		t.Fatal(err)

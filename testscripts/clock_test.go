@@ -73,7 +73,7 @@ func TestNoDeadlineByTheWallClock(t *testing.T) {
 // ahead. Each period must have one run, also if the host that runs the job crashes. Only "make full" runs it, since it
 // compiles Go's standard library with another clock.
 func TestOncePerWithDifferentClocks(t *testing.T) {
-	if os.Getenv("DLOCK_FULL") == "" {
+	if !long {
 		return
 	}
 	t.Parallel()

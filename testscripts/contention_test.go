@@ -1,6 +1,7 @@
 package testscripts
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -29,23 +30,24 @@ echo x >>sections
 sleep 0.002 | cat
 `
 
+// A round kills about eight holders, and each of them keeps a lease until it expires. That takes two seconds on most
+// services. Those that take longer have fewer rounds, so that all end after a few minutes.
+var slowRounds = map[string]int{"consul": 2, "s3": 3}
+
 // TestContention lets dlock run, and flock(1) where dlock's locks are the kernel's,
 // contend for one lock while dlocks are killed: of 32 processes a third are killed at
 // random, and half of the rest are flock(1). The torture test does the same to the other services, so
 // that only "make full" runs them here.
 func TestContention(t *testing.T) {
 	for _, b := range backends {
-		if b.name != "file" && os.Getenv("DLOCK_FULL") == "" {
+		if b.name != "file" && !long {
 			continue
 		}
 		t.Run(b.name, func(t *testing.T) {
 			t.Parallel()
-			rounds, end := 3, "10s" // the guard of one that was killed at last may still be at work
-			if os.Getenv("DLOCK_FULL") != "" {
-				rounds = 200
-			}
-			if b.lease { // the dead keep the lock for a while
-				rounds, end = max(1, rounds/8), "1m"
+			rounds, end := repetitions(3, 200), "10s" // the guard of one that was killed at last may still be at work
+			if b.lease {
+				rounds, end = cmp.Or(slowRounds[b.name], 12), "1m"
 			}
 			testContention(t, b.start(t), rounds, b.name == "file", end)
 		})

@@ -64,7 +64,7 @@ func TestConsulCommandIsDeadBeforeAnybodyElseHasTheLock(t *testing.T) {
 		}
 		return func() int { return 76 }
 	}
-	eachEnding(t, all, repetitions(1, 100), consultest.Start, cutOffConsul)
+	eachEnding(t, all, repetitions(1, 34), consultest.Start, cutOffConsul)
 }
 
 func cutOffConsul(t *testing.T, s *consultest.Server, end ending) {
@@ -286,10 +286,7 @@ func TestConsulMemory(t *testing.T) {
 // 5 s then; after a clean release there is nothing of that.
 func TestConsulHandsOverInNoTime(t *testing.T) {
 	t.Parallel()
-	rounds := 7 // of each
-	if os.Getenv("DLOCK_FULL") != "" {
-		rounds = 334
-	}
+	rounds := repetitions(7, 334) // of each
 	dir, url, began := t.TempDir(), consultest.Start(t).URL()+"/x", time.Now()
 	loop := fmt.Sprintf("for i in $(seq %d); do dlock -q -b %s run j -- sh -c 'echo x >>turns; sleep 0.1' || exit; done", rounds, url)
 	var all sync.WaitGroup

@@ -60,10 +60,7 @@ func TestPessimisticScripts(t *testing.T) {
 // commands themselves watch over that, by a kernel lock.
 func TestKilledTransactionStopsItsCommand(t *testing.T) {
 	t.Parallel()
-	rounds := 5
-	if os.Getenv("DLOCK_FULL") != "" {
-		rounds = 25
-	}
+	rounds := repetitions(5, 25)
 	const lanes = 4 // of rounds at the same time
 	server := mysqltest.Start(t)
 	url := server.URL("d") + "?mode=pessimistic"

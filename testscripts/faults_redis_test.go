@@ -212,14 +212,6 @@ func TestCommandIsDeadBeforeAnybodyElseHasTheLock(t *testing.T) {
 
 func redisURL(addr string) string { return "redis://" + addr }
 
-// repetitions returns how often to repeat a test: normally, or in "make full".
-func repetitions(normal, full int) int {
-	if os.Getenv("DLOCK_FULL") != "" {
-		return full
-	}
-	return normal
-}
-
 // eachEnding runs a test several times for each ending, with a server for each. Four run at once.
 func eachEnding[Server any](t *testing.T, endings map[string]ending, runs int, start func(testing.TB, ...string) Server, test func(*testing.T, Server, ending)) {
 	t.Helper()

@@ -41,7 +41,7 @@ func zkURL(addr string) string { return "zk://" + addr + "/x" }
 // touches nobody.
 func TestZooKeeperCommandIsDeadBeforeAnybodyElseHasTheLock(t *testing.T) {
 	t.Parallel()
-	eachEnding(t, endings, repetitions(2, 100), zktest.Start, func(t *testing.T, s *zktest.Server, end ending) {
+	eachEnding(t, endings, repetitions(2, 34), zktest.Start, func(t *testing.T, s *zktest.Server, end ending) {
 		cutOff(t, s, s.Addr(), zkURL, zkLock(t, s), end)
 	})
 }

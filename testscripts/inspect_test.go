@@ -105,7 +105,7 @@ const (
 // TestWatchOfManyLocks also logs the processor time of a look, its share of the start included.
 func TestWatchOfManyLocks(t *testing.T) {
 	for _, s := range backends {
-		if s.name != "file" && os.Getenv("DLOCK_FULL") == "" {
+		if s.name != "file" && !long {
 			continue
 		}
 		t.Run(s.name, func(t *testing.T) {

@@ -148,12 +148,7 @@ func wantForeign(t *testing.T, text string) {
 const enough = 10
 
 // contentionTime returns how long processes compete for a lock, at least.
-func contentionTime() time.Duration {
-	if os.Getenv("DLOCK_FULL") != "" {
-		return 30 * time.Second
-	}
-	return time.Second
-}
+func contentionTime() time.Duration { return repetitions(time.Second, 30*time.Second) }
 
 // testRedisPeersContend lets all have one lock again and again: for some seconds, and
 // until each kind has had it often enough.

@@ -88,10 +88,7 @@ func TestRedlockPeersContend(t *testing.T) {
 	t.Parallel()
 	const key, contenders = "job", 2
 	servers, addrs := startFive(t)
-	p, dir, length := redlockPeer(t), t.TempDir(), 2*time.Second
-	if os.Getenv("DLOCK_FULL") != "" {
-		length = 60 * time.Second
-	}
+	p, dir, length := redlockPeer(t), t.TempDir(), repetitions(2*time.Second, time.Minute)
 	if err := os.WriteFile(filepath.Join(dir, "section"), []byte(section), 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -141,15 +141,14 @@ func zooKeeperChroot(t testing.TB) place {
 // "make full" also runs testdata/command with every backend, and all scripts through PgBouncer.
 func TestScripts(t *testing.T) {
 	t.Parallel()
-	full := os.Getenv("DLOCK_FULL") != ""
 	for _, b := range backends {
-		if b.name == "pgbouncer" && !full {
+		if b.name == "pgbouncer" && !long {
 			continue
 		}
 		t.Run(b.name, func(t *testing.T) {
 			t.Parallel()
 			files := scripts(t, "all")
-			if full || b.name == "file" {
+			if long || b.name == "file" {
 				files = append(files, scripts(t, "command")...)
 			}
 			if b.name == "redlock" {

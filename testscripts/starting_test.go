@@ -38,10 +38,7 @@ func awaitGuard(pid int) {
 // the lock.
 func TestSignalWhileStarting(t *testing.T) {
 	t.Parallel()
-	tries := 100
-	if os.Getenv("DLOCK_FULL") != "" {
-		tries = 2000
-	}
+	tries := repetitions(100, 2000)
 	dir := t.TempDir()
 	for range tries {
 		c := dlock(dir, "file://"+dir, "run", "j", "--", "sleep", "300")
@@ -70,10 +67,7 @@ func TestSignalWhileStarting(t *testing.T) {
 func TestStoppedWhileStarting(t *testing.T) {
 	t.Parallel()
 	s := redistest.Start(t)
-	tries := 6
-	if os.Getenv("DLOCK_FULL") != "" {
-		tries = 60
-	}
+	tries := repetitions(6, 60)
 	var all sync.WaitGroup
 	defer all.Wait()
 	for range 5 {
