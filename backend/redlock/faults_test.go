@@ -3,6 +3,7 @@ package redlock
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -164,6 +165,30 @@ func TestThreeDeadOfFive(t *testing.T) {
 		t.Errorf("inspect: %v", err)
 	}
 	s.eventuallyFree(t)
+}
+
+// TestBusyLockWithFarServers lets the near servers answer long before the far ones. A majority works, so the lock is
+// busy, and the service is available.
+func TestBusyLockWithFarServers(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct{ near, far, down int }{{2, 2, 0}, {1, 1, 1}, {2, 2, 1}} {
+		t.Run(fmt.Sprintf("%+v", tt), func(t *testing.T) {
+			t.Parallel()
+			s := start(t, tt.near+tt.far+tt.down)
+			relays, addrs := behindRelays(t, s)
+			for _, r := range relays[:tt.down] {
+				r.Refuse()
+			}
+			backendtest.MustAcquire(t, use(t, addrs), requestFor(time.Minute))
+			for _, r := range relays[tt.down+tt.near:] {
+				r.Distance(2 * lateLimit)
+			}
+			_, err := use(t, addrs).Acquire(t.Context(), backendtest.NoWait(requestFor(time.Minute)))
+			if _, busy := errors.AsType[*backend.BusyError](err); !busy {
+				t.Errorf("got %v, want busy", err)
+			}
+		})
+	}
 }
 
 // TestSlowServers: a majority that takes too long for the lease does not count.

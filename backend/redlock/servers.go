@@ -126,23 +126,28 @@ func send[T any](b *Backend, servers []*server, limit time.Duration, do request[
 
 // ask sends a request to all servers and returns one answer for each. Once a majority has agreed, it waits up to late for
 // the other servers. Once no majority is possible, it waits at least lateLimit, so that the caller learns what is wrong.
+// If some servers are busy, it first waits until it knows whether a majority works.
 func ask[T any](ctx context.Context, b *Backend, limit, late time.Duration, do request[T]) []answer[T] {
 	answers := make([]answer[T], len(b.servers))
 	for i, s := range b.servers {
 		answers[i] = answer[T]{server: s, err: &backend.ServiceError{Msg: s.Address() + " does not answer", Kind: backend.ErrNoAnswer}}
 	}
 	replies, timeout := send(b, b.servers, limit, do), (<-chan time.Time)(nil)
-	for yes, no := 0, 0; yes+no < len(answers) && (late > 0 || yes < b.majority()); {
-		if timeout == nil && (yes >= b.majority() || no >= b.veto()) {
+	for yes, busy, failed := 0, 0, 0; yes+busy+failed < len(answers) && (late > 0 || yes < b.majority()); {
+		taken := busy+failed >= b.veto() && yes+busy >= b.majority()
+		if timeout == nil && (yes >= b.majority() || failed >= b.veto() || taken) {
 			timeout = time.After(max(late, lateLimit))
 		}
 		select {
 		case a := <-replies:
 			answers[a.index] = a
-			if a.err == nil {
+			switch {
+			case a.err == nil:
 				yes++
-			} else {
-				no++
+			case errors.Is(a.err, errBusy):
+				busy++
+			default:
+				failed++
 			}
 		case <-timeout:
 			return answers
