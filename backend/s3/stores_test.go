@@ -31,6 +31,9 @@ func (s *quirkyStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.quirk == "two steps for DELETE If-Match" && r.Method == http.MethodPut {
+		s.pause(50 * time.Millisecond) // between the steps
+	}
 	if s.requests++; s.objects == nil {
 		s.objects = map[string]string{}
 	}
@@ -63,16 +66,24 @@ func (s *quirkyStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case !met && s.quirk != "ignores "+condition:
 		fail(http.StatusPreconditionFailed, "PreconditionFailed")
 	case r.Method == http.MethodDelete:
+		if s.quirk == "two steps for "+condition {
+			s.pause(100 * time.Millisecond)
+		}
 		delete(s.objects, key)
 	case s.quirk != "drops writes":
 		if s.quirk == "two steps for "+condition {
-			s.mu.Unlock()
-			time.Sleep(100 * time.Millisecond)
-			s.mu.Lock()
+			s.pause(100 * time.Millisecond)
 		}
 		s.objects[key] = string(body)
 		w.Header().Set("ETag", fmt.Sprintf(`"%x"`, md5.Sum(body)))
 	}
+}
+
+// pause lets other requests go first.
+func (s *quirkyStore) pause(d time.Duration) {
+	s.mu.Unlock()
+	defer s.mu.Lock()
+	time.Sleep(d)
 }
 
 // startQuirky returns a store with objects below x, given as pairs of key and content, and its URL.
@@ -133,8 +144,12 @@ func TestDoctorRacesWrites(t *testing.T) {
 		_, address := startQuirky(t, quirk)
 		backendtest.Finds(t, open(t, address), time.Minute, backend.Fail, "conditions", words)
 	}
-	_, address := startQuirky(t, "denies DELETE")
-	backendtest.Finds(t, open(t, address), time.Minute, backend.OK, "conditions", "writes race")
+	_, address := startQuirky(t, "two steps for DELETE If-Match")
+	backendtest.Finds(t, open(t, address), time.Minute, backend.Warn, "conditions", "deletes in two steps")
+	for _, quirk := range []string{"", "denies DELETE"} {
+		_, address := startQuirky(t, quirk)
+		backendtest.Finds(t, open(t, address), time.Minute, backend.OK, "conditions", "writes race")
+	}
 }
 
 func TestUsualRun(t *testing.T) {
