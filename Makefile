@@ -33,7 +33,7 @@ export CGO_ENABLED = 0
 export GOFLAGS := -trimpath $(GOFLAGS)
 
 .PHONY: build package snapshot check test tests consul lint test-kubernetes test-upgrade test-versions record-release
-.PHONY: full torture faults long-run fuzz speed speed-queue speed-inspect
+.PHONY: full full-race full-long torture faults long-run fuzz speed speed-queue speed-inspect
 
 build:
 	go build -ldflags='-s -w -X github.com/dlock/dlock/cmd.release=$(VERSION)' -o dlock .
@@ -103,10 +103,15 @@ test-versions:
 # Most tests wait for leases, so more of them run at once than there are CPUs.
 FULLFLAGS = -vet=off -tags full -count=1 -parallel 4 -timeout 120m
 
-# With the race detector, the tests in testscripts repeat no more than in "make test". Their long pass comes last.
 full: consul test-kubernetes
 	./tools/install-deps full
+	$(MAKE) -j2 --keep-going full-race full-long
+
+# With the race detector, the tests in testscripts repeat no more than in "make test". Their long pass runs beside it.
+full-race:
 	CGO_ENABLED=1 DLOCK_FULL=1 go test $(FULLFLAGS) -race ./...
+
+full-long:
 	DLOCK_FULL=1 go test $(FULLFLAGS) -parallel 8 ./testscripts
 
 torture: consul
