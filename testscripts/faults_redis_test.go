@@ -442,7 +442,12 @@ func TestWebServerInsteadOfTheService(t *testing.T) {
 		if said := l.said(); !oneErrorOneHint.MatchString(said) || strings.Contains(said, ": \n") {
 			t.Errorf("stderr:\n%s", said)
 		}
-		if used := l.ProcessState.SysUsage().(*syscall.Rusage).Maxrss / 1024; used > 100*raceFactor {
+		// A child shares its parent's memory until exec, so Linux never reports less than the parent's peak for it.
+		var parent syscall.Rusage
+		if err := syscall.Getrusage(syscall.RUSAGE_SELF, &parent); err != nil {
+			t.Fatal(err)
+		}
+		if used := l.ProcessState.SysUsage().(*syscall.Rusage).Maxrss / 1024; used > parent.Maxrss/1024+100*raceFactor {
 			t.Errorf("dlock used %d MiB", used)
 		}
 	})
