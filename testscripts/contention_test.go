@@ -113,7 +113,8 @@ func contend(p int, random *rand.Rand, dir, url string, withFlock bool) error {
 	if victim {
 		stop := make(chan struct{})
 		defer close(stop)
-		go kill(c.Process, filepath.Join(dir, fmt.Sprintf("inside.%d", c.Process.Pid)), random, stop)
+		own := rand.New(rand.NewPCG(random.Uint64(), 0)) // kill may still run during the next round
+		go kill(c.Process, filepath.Join(dir, fmt.Sprintf("inside.%d", c.Process.Pid)), own, stop)
 	}
 	err := c.Wait()
 	exit := (*exec.ExitError)(nil)
