@@ -235,6 +235,12 @@ type sentinelMaster struct {
 func (m *sentinelMaster) Stop() { m.find().Stop() }
 func (m *sentinelMaster) Kill() { m.find().Kill() }
 
+// Restart starts the server as the master that it was. A promoted replica would otherwise follow its own replica, since
+// it has no configuration file in which Sentinel could store its role.
+func (m *sentinelMaster) Restart(args ...string) {
+	m.Server.Restart(append(args, "--replicaof", "no", "one")...)
+}
+
 func (m *sentinelMaster) find() *redistest.Server {
 	m.Server = m.all.Master
 	if addr := m.sentinel.GetMasterAddrByName(context.Background(), m.all.Name).Val(); strings.Join(addr, ":") == m.all.Replica.Addr() {
