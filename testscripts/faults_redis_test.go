@@ -447,7 +447,7 @@ func TestWebServerInsteadOfTheService(t *testing.T) {
 		if err := syscall.Getrusage(syscall.RUSAGE_SELF, &parent); err != nil {
 			t.Fatal(err)
 		}
-		if used := l.ProcessState.SysUsage().(*syscall.Rusage).Maxrss / 1024; used > parent.Maxrss/1024+100*raceFactor {
+		if used := l.ProcessState.SysUsage().(*syscall.Rusage).Maxrss / 1024; used > max(100*raceFactor, parent.Maxrss/1024+10) {
 			t.Errorf("dlock used %d MiB", used)
 		}
 	})
