@@ -101,15 +101,14 @@ test-versions:
 	./tools/test-versions $(SERVERS)
 
 # Most tests wait for leases, so more of them run at once than there are CPUs.
-FULLFLAGS = -vet=off -tags full -count=1 -parallel 4 -timeout 120m
+FULLFLAGS = -vet=off -tags full -count=1 -timeout 120m
 
 full: consul test-kubernetes
 	./tools/install-deps full
 	$(MAKE) -j2 --keep-going full-race full-long
 
-# With the race detector, the tests in testscripts repeat no more than in "make test". Their long pass runs beside it.
 full-race:
-	CGO_ENABLED=1 DLOCK_FULL=1 go test $(FULLFLAGS) -race ./...
+	CGO_ENABLED=1 DLOCK_FULL=1 go test $(FULLFLAGS) -parallel 4 -race ./...
 
 full-long:
 	DLOCK_FULL=1 go test $(FULLFLAGS) -parallel 8 ./testscripts

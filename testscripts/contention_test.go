@@ -30,8 +30,8 @@ echo x >>sections
 sleep 0.002 | cat
 `
 
-// A round kills about eight holders, and each of them keeps a lease until it expires. That takes two seconds on most
-// services. Those that take longer have fewer rounds, so that all end after a few minutes.
+// slowRounds limits the rounds on services that take long to free the lock of a killed holder. A round kills about
+// eight holders.
 var slowRounds = map[string]int{"consul": 2, "s3": 3}
 
 // TestContention lets dlock run, and flock(1) where dlock's locks are the kernel's,

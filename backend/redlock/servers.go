@@ -126,7 +126,7 @@ func send[T any](b *Backend, servers []*server, limit time.Duration, do request[
 
 // ask sends a request to all servers and returns one answer for each. Once a majority has agreed, it waits up to late for
 // the other servers. Once no majority is possible, it waits at least lateLimit, so that the caller learns what is wrong.
-// If some servers are busy, it first waits until it knows whether a majority works.
+// A server that answers "busy" works. So ask does not give up on slow servers while they may complete a working majority.
 func ask[T any](ctx context.Context, b *Backend, limit, late time.Duration, do request[T]) []answer[T] {
 	answers := make([]answer[T], len(b.servers))
 	for i, s := range b.servers {
