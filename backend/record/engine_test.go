@@ -29,6 +29,9 @@ func exclusive() backend.Request { return backendtest.Request("j", backendtest.E
 
 // waitFor starts n waiters, one after the other, and returns a channel with the holds that they get.
 func waitFor(t *testing.T, b backend.Backend, n int) <-chan backend.Hold {
+	// The server's clock stands still here, but the engine adds real microseconds to the holder's start. Waiters would
+	// take a start in the future for a clock that was set back, and wait for one more TTL.
+	time.Sleep(time.Second)
 	holds := make(chan backend.Hold, n)
 	for range n {
 		go func() {
