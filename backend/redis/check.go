@@ -102,6 +102,9 @@ func (b *Backend) replication(name, info string) backend.Check {
 	const check = "replicas"
 	n, _ := strconv.Atoi(field(info, "connected_slaves"))
 	switch {
+	case field(info, "role") == "slave" && b.opts.Master != "":
+		return backend.Problem(check, backend.Fail, "wait for the failover, or read in the log of a sentinel why it fails",
+			"%sthe sentinels name a replica as the master", name)
 	case field(info, "role") == "slave":
 		return backend.Problem(check, backend.Fail, "name the master, or the sentinels: redis+sentinel://", "%sthis is a replica, which takes no locks", name)
 	case n < b.opts.Replicas:

@@ -273,6 +273,18 @@ func TestPlainURLAtAReplica(t *testing.T) {
 	fails(t, tryAcquire(t, fromURL(t, replica.URL())), backend.ErrUnavailable, "is a replica, and cannot be written")
 }
 
+func TestSentinelsNameAReplica(t *testing.T) {
+	t.Parallel()
+	s := redistest.Sentinels(t)
+	for _, sentinel := range s.Sentinels {
+		redistest.Do(t, sentinel.Client(), "sentinel", "set", s.Name, "quorum", 9) // prevents a failover
+	}
+	redistest.Do(t, s.Master.Client(), "replicaof", "127.0.0.1", s.Replica.Port)
+	b := use(t, Options{Master: s.Name, Addrs: s.SentinelAddrs()})
+	fails(t, tryAcquire(t, b), backend.ErrUnavailable, "the sentinels name a replica as the master")
+	backendtest.Finds(t, b, time.Minute, backend.Fail, "replicas", "the sentinels name a replica as the master")
+}
+
 func TestPasswords(t *testing.T) {
 	t.Parallel()
 	s := redistest.Start(t, "--requirepass", "secret1", "--user", "jim", "on", ">secret2", "~*", "&*", "+@all")

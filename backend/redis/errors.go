@@ -60,6 +60,11 @@ var clusterErrors = []serverError{
 	{"TRYAGAIN", backend.ErrUnavailable, false, "%s: the cluster is moving the slot of this lock; if this lasts, finish it with redis-cli --cluster fix"},
 }
 
+// sentinelErrors come before serverErrors if the URL names sentinels.
+var sentinelErrors = []serverError{
+	{"READONLY", backend.ErrUnavailable, false, "%s: the sentinels name a replica as the master; if this lasts, their failover has failed"},
+}
+
 // noAnswer returns the error for a request that ended because of cause.
 func (b *Backend) noAnswer(cause error) error {
 	msg := b.opts.address() + " does not answer"
@@ -110,8 +115,11 @@ func (b *Backend) fromServer(err redis.Error) error {
 		msg := address + " is a sentinel: use " + formSentinel
 		return &backend.ServiceError{Msg: msg, Kind: backend.ErrInvalid, Err: err, Final: true, Unchanged: true}
 	}
-	if b.opts.Cluster {
+	switch {
+	case b.opts.Cluster:
 		known = slices.Concat(clusterErrors, serverErrors)
+	case b.opts.Master != "":
+		known = slices.Concat(sentinelErrors, serverErrors)
 	}
 	for _, e := range known {
 		if strings.HasPrefix(text, e.prefix) || strings.Contains(text, "-"+e.prefix) || strings.Contains(text, ": "+e.prefix) {
