@@ -40,6 +40,7 @@ type answer struct {
 	body   []byte
 	etag   string
 	now    record.Time // clock of the store
+	server string      // what the store calls its software
 
 	refused bool // a condition was not met: somebody else has changed the object
 }
@@ -136,7 +137,7 @@ func (b *Backend) header(r request) http.Header {
 }
 
 func readAnswer(r request, resp *http.Response) (a answer, err error) {
-	a.status, a.etag = resp.StatusCode, resp.Header.Get("ETag")
+	a.status, a.etag, a.server = resp.StatusCode, resp.Header.Get("ETag"), resp.Header.Get("Server")
 	if a.body, err = httpclient.ReadBody(resp, limited.Record); err != nil {
 		return a, err
 	}

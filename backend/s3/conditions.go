@@ -152,6 +152,10 @@ func spell(etag string, bare bool) string {
 	return etag
 }
 
+// versitygw checks If-Match and deletes in two steps, and a write can come between them. That is too rare for a probe
+// to find, so dlock goes by the store's name.
+const versitygw = "VERSITYGW"
+
 // canDelete reports whether this user may delete objects, and the store respects If-Match then. MinIO, for one, does not.
 func (b *Backend) canDelete(ctx context.Context) bool {
 	if known := b.conditions.deletes.Load(); known != nil {
@@ -163,7 +167,7 @@ func (b *Backend) canDelete(ctx context.Context) bool {
 	if err == nil {
 		a, err = b.send(ctx, request{method: http.MethodDelete, key: key, replaces: wrongETag})
 	}
-	can := a.status == http.StatusPreconditionFailed
+	can := a.status == http.StatusPreconditionFailed && !strings.EqualFold(a.server, versitygw)
 	if !backend.Retryable(err) {
 		b.conditions.deletes.Store(&can)
 	}

@@ -27,11 +27,7 @@ import (
 func TestConformance(t *testing.T) {
 	t.Parallel()
 	server, n := s3test.Start(t), 0
-	// versitygw does not lock an object while it deletes it. The check sees that now and then.
-	checks := open(t, server.URL("doctor")).Check(t.Context(), time.Minute)
-	if len(checks) != 1 || checks[0].Level != backend.OK && checks[0].Text != errDeleteRace.Error() {
-		t.Errorf("doctor found %+v", checks)
-	}
+	backendtest.Finds(t, open(t, server.URL("doctor")), time.Minute, backend.OK, "conditions", "writes race")
 	backendtest.Run(t, "dlock", func(t *testing.T) backendtest.Service {
 		n++
 		opts := options(t, server.URL(fmt.Sprint("test/", n)))
