@@ -20,9 +20,11 @@ const lines = (file) => (fs.existsSync(file) ? fs.readFileSync(file, 'utf8').spl
 const values = (file) => Object.fromEntries(lines(file).map((line) => line.match(/(.*?)=(.*)/).slice(1)));
 const prefixed = (prefix, object) => Object.fromEntries(Object.entries(object).map(([k, v]) => [prefix + k, v]));
 
+const patience = 120_000; // ms
+
 async function until(condition) {
   for (const began = performance.now(); !condition(); await sleep(50)) {
-    assert.ok(performance.now() - began < 60_000, `still false: ${condition}`);
+    assert.ok(performance.now() - began < patience, `still false: ${condition}`);
   }
 }
 
@@ -50,8 +52,8 @@ class Job {
     return values(this.files.GITHUB_OUTPUT);
   }
 
-  main() {
-    return this.start(process.execPath, [script('main')], this.inputs);
+  main(...nodeOptions) {
+    return this.start(process.execPath, [...nodeOptions, script('main')], this.inputs);
   }
 
   post() {
@@ -70,7 +72,8 @@ class Job {
 }
 
 async function ends(step, code = 0) {
-  assert.equal(await step.code, code, step.log);
+  const limit = sleep(patience, 'the step or one of its processes does not end', { ref: false });
+  assert.equal(await Promise.race([step.code, limit]), code, step.log);
   return step.log;
 }
 
@@ -119,6 +122,28 @@ test('a job that is cancelled while it waits leaves the queue, and releases noth
   await ends(new Job(t, { NAME: '-x y=z', WAIT: '0' }).main(), 75);
   await ends(holder.post());
   assert.equal(inspect('-x y=z').state, 'free');
+});
+
+// Runs inside a step. As on a busy machine, dlock already waits when spawn returns, and the job is cancelled then.
+function cancelDuringSpawn() {
+  const processes = require('node:child_process');
+  const { spawn, execFileSync } = processes;
+  processes.spawn = (...args) => {
+    const child = spawn(...args);
+    while (!/^waiter/m.test(execFileSync('dlock', ['inspect', process.env.INPUT_NAME])));
+    process.kill(process.pid, 'SIGINT');
+    return child;
+  };
+}
+
+test('a job that is cancelled while it starts dlock leaves no waiter behind', async (t) => {
+  const [holder, waiter] = [new Job(t, { NAME: 'early' }), new Job(t, { NAME: 'early', WAIT: '1m' })];
+  await ends(holder.main());
+  const preload = `${waiter.dir}/cancel.js`;
+  fs.writeFileSync(preload, `(${cancelDuringSpawn})();`);
+  await ends(waiter.main('--require', preload), 143);
+  await ends(holder.post());
+  assert.equal(inspect('early').state, 'free');
 });
 
 test('the lock outlasts its TTL between steps, and expires if the post step never runs', async (t) => {

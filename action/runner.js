@@ -22,8 +22,9 @@ function start(args, options) {
 
 // Runs dlock, and returns its exit code and output. The runner signals only this process when it cancels a step.
 async function dlock(args) {
-  const child = start(args, { stdio: ['ignore', 'pipe', 'inherit'] });
+  // The handlers come first, or a signal would end this process and leave dlock waiting. They run in the event loop.
   for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => child.kill('SIGTERM'));
+  const child = start(args, { stdio: ['ignore', 'pipe', 'inherit'] });
   let stdout = '';
   child.stdout.on('data', (data) => (stdout += data));
   const [code] = await once(child, 'close');
