@@ -68,6 +68,24 @@ func TestRenewsEachThird(t *testing.T) {
 	})
 }
 
+func TestShortenedLeaseIsRenewedEarlier(t *testing.T) {
+	for left, want := range map[time.Duration]time.Duration{
+		25 * time.Second: 10 * time.Second,
+		22 * time.Second: 7 * time.Second,
+		12 * time.Second: 3 * time.Second,
+		2 * time.Second:  500 * ms,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newScript(left)
+			s.every = 10 * time.Second
+			s.kept(t, s.keep(t, s.config(grace)), time.Minute)
+			if asked := s.saw().asked; len(asked) < 2 || asked[0] != want || asked[1] != 2*want {
+				t.Errorf("a lease of %v was renewed at %v, want every %v", left, asked, want)
+			}
+		})
+	}
+}
+
 func TestServiceDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newScript(ttl)

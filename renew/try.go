@@ -50,11 +50,19 @@ func newTries(l backend.Lease) tries {
 }
 
 // due returns when l must be renewed, or zero if it needs no renewal.
+//
+// A lease that was granted after a wait may be partly used up, so that the command would be stopped within one interval.
+// Such a lease is renewed when an interval and a half is left. A quarter of it passes in any case, or a service that grants
+// only short leases would be asked without a pause.
 func due(l backend.Lease) boottime.Instant {
-	if every := interval(l); every > 0 {
-		return l.Sent.Add(every)
+	every := interval(l)
+	switch {
+	case every <= 0:
+		return 0
+	case l.Ends():
+		every = min(every, max(l.TTL-every-every/2, l.TTL/4))
 	}
-	return 0
+	return l.Sent.Add(every)
 }
 
 // interval returns the time between two renewals of l, or zero if it needs none.

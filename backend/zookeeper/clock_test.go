@@ -1,10 +1,14 @@
 package zookeeper
 
 import (
+	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/internal/boottime"
+	"github.com/dlock/dlock/renew"
 )
 
 func at(seconds float64) boottime.Instant {
@@ -76,5 +80,51 @@ func TestClockOfALongWaitStaysSmall(t *testing.T) {
 	c.wrote(last)
 	if left := c.base.Add(c.granted).Sub(last); left < 4*time.Second {
 		t.Errorf("%v are left after a long wait, want about 5/12 of the timeout at least", left)
+	}
+}
+
+// stallingServer answers the first renewal late, and all others at once.
+type stallingServer struct {
+	clock clock
+	stall time.Duration
+}
+
+func bubbleNow() boottime.Instant { return boottime.Instant(time.Now().UnixNano()) }
+
+func (s *stallingServer) write(delay time.Duration) backend.Lease {
+	sent := bubbleNow()
+	time.Sleep(delay)
+	s.clock.heard(sent)
+	s.clock.wrote(sent)
+	return s.clock.lease(sent)
+}
+
+func (s *stallingServer) Renew(context.Context) (backend.Lease, error) {
+	delay := s.stall
+	s.stall = 0
+	return s.write(delay), nil
+}
+
+// The lease after a wait has 5/12 to 3/4 of the timeout, depending on when the client library has sent its pings.
+func TestLeaseAfterAnyWaitSurvivesASlowRenewal(t *testing.T) {
+	t.Parallel()
+	const timeout, ping = 30 * time.Second, 10 * time.Second
+	for wait := time.Duration(0); wait < timeout; wait += 100 * time.Millisecond {
+		synctest.Test(t, func(t *testing.T) {
+			s, began := &stallingServer{stall: 4500 * time.Millisecond}, bubbleNow()
+			s.clock.connected(began, timeout)
+			for at := ping; at <= wait; at += ping {
+				s.clock.heard(began.Add(at))
+			}
+			time.Sleep(wait)
+			k := renew.Keep(s, s.write(0), renew.Config{Grace: 10 * time.Second, Now: bubbleNow})
+			defer k.Stop()
+			select {
+			case loss := <-k.Lost():
+				t.Errorf("after a wait of %v: %v", wait, loss.Err)
+				time.Sleep(timeout) // the renewal ends
+			case <-time.After(3 * timeout):
+			}
+		})
 	}
 }
