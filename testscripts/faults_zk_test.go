@@ -130,38 +130,13 @@ func TestZooKeeperThatDoesNotAnswerEndsTheWait(t *testing.T) {
 
 func TestZooKeeperSignalsWhileConnecting(t *testing.T) {
 	t.Parallel()
-	for _, sig := range endSignals {
-		t.Run(sig.String(), func(t *testing.T) {
-			t.Parallel()
-			addr, accepted := silentListener(t)
-			l := startLeased(t, zkURL(addr), "run", "j", "--", "touch", "started")
-			backendtest.Receive(t, accepted, "a connection")
-			l.signal(sig)
-			l.endedBy(sig)
-		})
-	}
+	signalsWhileConnecting(t, zkURL)
 }
 
 func TestZooKeeperSignalsWhileWaiting(t *testing.T) {
 	t.Parallel()
 	s := zktest.Start(t)
-	b := zkLock(t, s)
-	for _, sig := range endSignals {
-		t.Run(sig.String(), func(t *testing.T) {
-			t.Parallel()
-			name := sig.String()
-			req := backendtest.Request(name, backendtest.Exclusive)
-			h := backendtest.MustAcquire(t, b, req)
-			l := startLeased(t, zkURL(s.Addr()), "run", "-q", name, "--", "touch", "started")
-			l.await("its place in line", func() bool { return len(backendtest.InspectOne(t, b, name).Waiters) == 1 })
-			l.signal(sig)
-			l.endedBy(sig)
-			if st := backendtest.InspectOne(t, b, name); len(st.Waiters) > 0 || len(st.Holders) != 1 {
-				t.Errorf("left behind: %+v", st)
-			}
-			backendtest.MustRelease(t, h)
-		})
-	}
+	signalsWhileWaiting(t, zkURL(s.Addr()), zkLock(t, s))
 }
 
 // TestZooKeeperSignalWhileTheAnswerIsOnItsWay signals a dlock that has the lock and does

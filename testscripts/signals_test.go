@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/redistest"
 	"github.com/dlock/dlock/backend/backendtest/relay"
@@ -18,11 +19,16 @@ var endSignals = []syscall.Signal{
 
 func TestSignalsWhileConnecting(t *testing.T) {
 	t.Parallel()
+	signalsWhileConnecting(t, redisURL)
+}
+
+// signalsWhileConnecting sends each signal to a dlock whose server has not answered yet.
+func signalsWhileConnecting(t *testing.T, url func(addr string) string) {
 	for _, sig := range endSignals {
 		t.Run(sig.String(), func(t *testing.T) {
 			t.Parallel()
 			addr, accepted := silentListener(t)
-			l := startLeased(t, "redis://"+addr, "run", "j", "--", "touch", "started")
+			l := startLeased(t, url(addr), "run", "j", "--", "touch", "started")
 			backendtest.Receive(t, accepted, "a connection")
 			l.signal(sig)
 			l.endedBy(sig)
@@ -33,13 +39,17 @@ func TestSignalsWhileConnecting(t *testing.T) {
 func TestSignalsWhileWaiting(t *testing.T) {
 	t.Parallel()
 	s := redistest.Start(t)
-	b := lock(t, s)
+	signalsWhileWaiting(t, s.URL(), lock(t, s))
+}
+
+// signalsWhileWaiting sends each signal to a dlock that waits for a lock of b. It must leave the queue.
+func signalsWhileWaiting(t *testing.T, url string, b backend.Backend) {
 	for _, sig := range endSignals {
 		t.Run(sig.String(), func(t *testing.T) {
 			t.Parallel()
 			name := sig.String()
 			h := backendtest.MustAcquire(t, b, backendtest.Request(name, backendtest.Exclusive))
-			l := startLeased(t, s.URL(), "run", "-q", name, "--", "touch", "started")
+			l := startLeased(t, url, "run", "-q", name, "--", "touch", "started")
 			l.await("its place in line", func() bool { return len(backendtest.InspectOne(t, b, name).Waiters) == 1 })
 			l.signal(sig)
 			l.endedBy(sig)

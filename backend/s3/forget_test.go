@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strconv"
+	"strings"
 	"sync"
 	"testing"
 
@@ -15,7 +17,7 @@ import (
 // putUsedLock stores a free lock whose last run is so old that Forget may delete its object.
 func putUsedLock(t *testing.T, b *Backend, name string) {
 	t.Helper()
-	body := fmt.Appendf(nil, `{"name":%q,"record":{"fence":5,"last":{"start":5}}}`, name)
+	body := []byte(strings.Replace(usedLock, `"j"`, strconv.Quote(name), 1))
 	if _, err := b.send(t.Context(), request{method: http.MethodPut, key: b.key(name), body: body}); err != nil {
 		t.Fatal(err)
 	}
