@@ -20,7 +20,7 @@ const lines = (file) => (fs.existsSync(file) ? fs.readFileSync(file, 'utf8').spl
 const values = (file) => Object.fromEntries(lines(file).map((line) => line.match(/(.*?)=(.*)/).slice(1)));
 const prefixed = (prefix, object) => Object.fromEntries(Object.entries(object).map(([k, v]) => [prefix + k, v]));
 
-const patience = 120_000; // ms
+const patience = 60_000; // ms
 
 async function until(condition) {
   for (const began = performance.now(); !condition(); await sleep(50)) {
