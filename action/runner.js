@@ -22,7 +22,8 @@ function start(args, options) {
 
 // Runs dlock, and returns its exit code and output. The runner signals only this process when it cancels a step.
 async function dlock(args) {
-  // The handlers come first, or a signal would end this process and leave dlock waiting. They run in the event loop.
+  // The handlers come first, or a signal would end this process and leave dlock waiting.
+  // Node calls them from its event loop, so child is set by then.
   for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => child.kill('SIGTERM'));
   const child = start(args, { stdio: ['ignore', 'pipe', 'inherit'] });
   let stdout = '';

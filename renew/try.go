@@ -51,9 +51,9 @@ func newTries(l backend.Lease) tries {
 
 // due returns when l must be renewed, or zero if it needs no renewal.
 //
-// A lease that was granted after a wait may be partly used up, so that the command would be stopped within one interval.
-// Such a lease is renewed when an interval and a half is left. A quarter of it passes in any case, or a service that grants
-// only short leases would be asked without a pause.
+// After a wait, a lease may be partly used up. A whole interval later, it would be too late to renew it. So the renewal
+// comes earlier, when 1.5 intervals are left: after 7 s for a lease of 22 s with an interval of 10 s. It never moves into
+// the first quarter of the lease, so that short leases are not renewed in a tight loop.
 func due(l backend.Lease) boottime.Instant {
 	every := interval(l)
 	switch {
