@@ -49,7 +49,7 @@ snapshot:
 	$(GORELEASER) release --snapshot --clean --skip=sbom,docker
 
 # Tests in these directories start lock servers, or run dlock as a user would.
-WITH_SERVERS = /(backendtest/.*|consul|etcd|mysql|postgres|redis|redlock|s3|tair|zookeeper|testscripts|upgrade)$$
+WITH_SERVERS = /(backendtest/.*|consul|etcd|mysql|postgres|redis|rediscommon|redlock|s3|tair|zookeeper|testscripts|upgrade)$$
 
 # These tests make namespaces, which a container may not. "make test" runs them.
 WITH_NAMESPACES = ^(TestWithoutListOfProcesses|TestForegroundWithoutProc|TestAsPID1)$$
