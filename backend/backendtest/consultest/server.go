@@ -17,6 +17,7 @@ import (
 
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/daemon"
+	"github.com/dlock/dlock/backend/backendtest/internal/datadir"
 )
 
 // Version is the Consul that the tests run.
@@ -70,7 +71,7 @@ func Start(t testing.TB, settings ...string) *Server {
 // prepare writes the configuration of a server that is one of so many.
 func prepare(t testing.TB, servers int, settings []string) *Server {
 	t.Helper()
-	s := &Server{t: t, Port: daemon.FreePort(t, 1, 2, 3), Dir: daemon.Dir(t)}
+	s := &Server{t: t, Port: daemon.FreePort(t, 1, 2, 3), Dir: datadir.InMemory(t)}
 	text := defaults + fmt.Sprintf(`
 node_name = "node%d"
 data_dir = %q

@@ -16,6 +16,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/dlock/dlock/backend/backendtest/internal/datadir"
 )
 
 // Daemon is a process that a test has started.
@@ -92,16 +94,7 @@ func Find(t testing.TB, program, install string) string {
 // sockets need it.
 func Dir(t testing.TB) string {
 	t.Helper()
-	dir, err := os.MkdirTemp("", "dlock")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := os.RemoveAll(dir); err != nil {
-			t.Error(err)
-		}
-	})
-	return dir
+	return datadir.Below(t, os.TempDir())
 }
 
 // Certificate writes a new certificate for localhost, which is its own authority, and its key.

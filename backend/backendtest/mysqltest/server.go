@@ -24,6 +24,7 @@ import (
 
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/daemon"
+	"github.com/dlock/dlock/backend/backendtest/internal/datadir"
 )
 
 // User has all rights. Password is its password.
@@ -64,7 +65,7 @@ func StartWithClock(t testing.TB, args ...string) (*Server, *daemon.Clock) {
 func start(t testing.TB, clock *daemon.Clock, args []string) *Server {
 	t.Helper()
 	for range 10 {
-		s := &Server{t: t, Port: daemon.FreePort(t), Dir: dir(t), args: args, clock: clock}
+		s := &Server{t: t, Port: daemon.FreePort(t), Dir: datadir.InMemory(t), args: args, clock: clock}
 		s.install()
 		err := s.launch()
 		if err == nil {
@@ -76,27 +77,6 @@ func start(t testing.TB, clock *daemon.Clock, args []string) *Server {
 	}
 	t.Fatal("mariadbd: each port was taken before it could use it")
 	panic("unreachable")
-}
-
-// memory is a directory in memory, on systems that have one.
-const memory = "/dev/shm"
-
-// dir creates a directory, in memory if possible.
-func dir(t testing.TB) string {
-	t.Helper()
-	if _, err := os.Stat(memory); err != nil {
-		return daemon.Dir(t)
-	}
-	d, err := os.MkdirTemp(memory, "dlock")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := os.RemoveAll(d); err != nil {
-			t.Error(err)
-		}
-	})
-	return d
 }
 
 // install creates the data directory. It copies one that is kept, since a new one takes

@@ -23,6 +23,7 @@ import (
 
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/daemon"
+	"github.com/dlock/dlock/backend/backendtest/internal/datadir"
 )
 
 // User is a superuser with this password.
@@ -121,28 +122,13 @@ func asServer(t testing.TB, program string, args ...string) (string, []string) {
 	return daemon.Find(t, "setpriv", "apt-get install util-linux"), append(as, args...)
 }
 
-// memory is where files cost no disk, on systems that have it.
-const memory = "/dev/shm"
-
 // dir makes a directory that the server may use.
 func dir(t testing.TB) string {
 	t.Helper()
-	base := os.TempDir()
-	if _, err := os.Stat(memory); err == nil {
-		base = memory
+	d := datadir.InMemory(t)
+	if os.Geteuid() == 0 {
+		run(t, "chown", "postgres:postgres", d)
 	}
-	d, err := os.MkdirTemp(base, "dlock")
-	if err == nil && os.Geteuid() == 0 {
-		err = exec.Command("chown", "postgres:postgres", d).Run()
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := os.RemoveAll(d); err != nil {
-			t.Error(err)
-		}
-	})
 	return d
 }
 

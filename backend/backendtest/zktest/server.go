@@ -20,6 +20,7 @@ import (
 
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/daemon"
+	"github.com/dlock/dlock/backend/backendtest/internal/datadir"
 )
 
 const (
@@ -59,7 +60,7 @@ func Start(t testing.TB, settings ...string) *Server {
 func start(t testing.TB, settings []string) *Server {
 	t.Helper()
 	for range 10 {
-		s := &Server{t: t, Port: daemon.FreePort(t), Dir: dir(t), settings: settings}
+		s := &Server{t: t, Port: daemon.FreePort(t), Dir: datadir.InMemory(t), settings: settings}
 		err := s.launch()
 		if err == nil {
 			return s
@@ -87,22 +88,6 @@ func classes(t testing.TB) string {
 }
 
 var errPortTaken = errors.New("zookeeper: the port is taken")
-
-// dir makes a directory for a server, in memory where that is possible: ZooKeeper
-// waits for the disk at each write.
-func dir(t testing.TB) string {
-	t.Helper()
-	name, err := os.MkdirTemp("/dev/shm", "dlock-zk")
-	if err != nil {
-		return daemon.Dir(t)
-	}
-	t.Cleanup(func() {
-		if err := os.RemoveAll(name); err != nil {
-			t.Error(err)
-		}
-	})
-	return name
-}
 
 // launch starts the process and waits until it serves clients.
 func (s *Server) launch() error {
