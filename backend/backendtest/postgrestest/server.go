@@ -61,7 +61,20 @@ func Start(t testing.TB, settings ...string) *Server {
 }
 
 func newServer(t testing.TB, settings []string) *Server {
-	return &Server{t: t, Port: daemon.FreePort(t), Dir: dir(t), settings: settings}
+	s := &Server{t: t, Port: daemon.FreePort(t), Dir: dir(t), settings: settings}
+	t.Cleanup(s.removeSegment)
+	return s
+}
+
+// removeSegment removes the System V shared memory that a killed server leaves. The seventh line of its PID file has the
+// key and the ID of the segment.
+func (s *Server) removeSegment() {
+	text, _ := os.ReadFile(s.file("data/postmaster.pid")) // a clean shutdown removes the file and the segment
+	if lines := strings.Split(string(text), "\n"); len(lines) > 6 {
+		if fields := strings.Fields(lines[6]); len(fields) == 2 {
+			_ = exec.Command("ipcrm", "-m", fields[1]).Run() // fails if the segment is gone already
+		}
+	}
 }
 
 // empty returns a data directory with the user and the database of the tests.
@@ -148,6 +161,7 @@ func (s *Server) launch() {
 	settings := slices.Concat([]string{
 		"port=" + strconv.Itoa(s.Port), "listen_addresses=127.0.0.1", "unix_socket_directories=" + s.Dir, "max_connections=1000",
 		"shared_buffers=16MB", "fsync=off", "max_wal_size=32MB", "log_min_messages=warning", "autovacuum_naptime=5min",
+		"dynamic_shared_memory_type=mmap", // in the data directory, which is removed also if the server is killed
 	}, s.settings)
 	args := []string{"-D", s.file("data")}
 	for _, setting := range settings {
