@@ -103,7 +103,10 @@ func (c timedCommand) next() time.Time {
 	return time.UnixMicro(micros)
 }
 
+// wait waits for the end of the output first. Wait blocks its thread, and Go may then take 10 ms to serve the relays.
 func (c timedCommand) wait() {
+	for c.lines.Scan() {
+	}
 	if err := c.cmd.Wait(); err != nil {
 		c.b.Fatalf("%v: %v", c.cmd, err)
 	}
