@@ -72,7 +72,7 @@ func (p *pulse) beat() {
 	for last := boottime.Now(); ; {
 		time.Sleep(leaseOfLong / 20)
 		now := boottime.Now()
-		if now.Sub(last) > leaseOfLong/2 {
+		if now.Sub(last) > leaseOfLong/6 { // ZooKeeper tolerates no longer silence
 			p.paused.Store(int64(now))
 		}
 		last = now
