@@ -63,7 +63,10 @@ func TestSurvivorOfAnotherParentIsWaitedFor(t *testing.T) {
 }
 
 func TestSurvivorsAreKilled(t *testing.T) {
-	r := newRun(t, "-survivors kill -grace 200ms", "sh", "-c", `(trap "" TERM; exec sleep 300) & setsid sleep 301 & sleep 0.3; exit 3`)
+	script := `(trap "" TERM; : >trapped; exec sleep 300) & setsid sh -c ': >left; exec sleep 301' &
+		until [ -e trapped ] && [ -e left ]; do sleep 0.01; done; exit 3`
+	r := newRun(t, "-survivors kill -grace 200ms", "sh", "-c", script)
+	r.Dir = r.workDir
 	r.begin()
 	got := r.finish()
 	if got.Code != 3 || got.Cause != Ended {
