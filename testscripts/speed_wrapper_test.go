@@ -103,7 +103,8 @@ func (c timedCommand) next() time.Time {
 	return time.UnixMicro(micros)
 }
 
-// wait waits for the end of the output first. Wait blocks its thread, and Go may then take 10 ms to serve the relays.
+// wait returns when the program has exited. It first reads the output to its end, because an early cmd.Wait would block
+// the thread that polls the network, and so delay the relays by 10 ms or more.
 func (c timedCommand) wait() {
 	for c.lines.Scan() {
 	}

@@ -161,7 +161,7 @@ func (s *Server) launch() {
 	settings := slices.Concat([]string{
 		"port=" + strconv.Itoa(s.Port), "listen_addresses=127.0.0.1", "unix_socket_directories=" + s.Dir, "max_connections=1000",
 		"shared_buffers=16MB", "fsync=off", "max_wal_size=32MB", "log_min_messages=warning", "autovacuum_naptime=5min",
-		"dynamic_shared_memory_type=mmap", // in the data directory, which is removed also if the server is killed
+		"dynamic_shared_memory_type=mmap", // the default would leave files in /dev/shm when the server is killed
 	}, s.settings)
 	args := []string{"-D", s.file("data")}
 	for _, setting := range settings {

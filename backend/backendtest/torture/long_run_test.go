@@ -72,7 +72,7 @@ func (p *pulse) beat() {
 	for last := boottime.Now(); ; {
 		time.Sleep(leaseOfLong / 20)
 		now := boottime.Now()
-		if now.Sub(last) > leaseOfLong/6 { // ZooKeeper tolerates no longer silence
+		if now.Sub(last) > leaseOfLong/6 { // a longer pause may stop a command on ZooKeeper
 			p.paused.Store(int64(now))
 		}
 		last = now
