@@ -147,12 +147,13 @@ func (c *child) sendKill() (left []proc.Process, over bool) {
 	if c.group.exists() && !c.group.alive() {
 		c.group = group{} // a stranger may get its ID while we wait for other processes
 	}
-	if c.group.exists() { // before the slower search
-		sig := unix.SIGSTOP
-		if c.noNested {
-			sig = unix.SIGKILL
-		}
-		_ = c.group.signal(sig)
+	switch { // before the slower search
+	case !c.group.exists():
+	case c.noNested:
+		_ = c.group.signal(unix.SIGKILL)
+	case !c.stop.killer.onlySpared:
+		// Once only nested runs are left, they need the CPU. The SIGCHLD for each stop would start the next round at once.
+		_ = c.group.signal(unix.SIGSTOP)
 	}
 	left = c.alive(c.stop.scope)
 	c.killAll(left)

@@ -17,9 +17,10 @@ const releaseTime = 2 * time.Second
 // killer sends SIGKILL, in dlock and in the guard process. At first it spares nested dlock runs, but not their commands.
 // Otherwise their locks would stay busy until the leases expire.
 type killer struct {
-	began  boottime.Instant
-	asked  map[int]bool // the nested runs that were sent SIGTERM
-	spared bool         // the last round has left a nested run alive
+	began      boottime.Instant
+	asked      map[int]bool // the nested runs that were sent SIGTERM
+	spared     bool         // the last round has left a nested run alive
+	onlySpared bool         // and it has found nothing else that it could kill
 }
 
 // kill is one round of killing. The victims and their group may be stopped by SIGSTOP. Nested runs get at most half of
@@ -39,6 +40,7 @@ func (k *killer) kill(victims []proc.Process, g group, end boottime.Instant) (re
 		}
 	}
 	k.spared = len(nested) > 0
+	k.onlySpared = k.spared && len(nested)+len(refused) == len(victims)
 	for _, p := range nested {
 		if !k.asked[p.PID] { // a run that still waits must not start its command
 			k.asked[p.PID] = true

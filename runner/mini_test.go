@@ -64,7 +64,7 @@ type miniFlags struct {
 	spec                                        Spec
 	killIn, renew, stopAfter, stopKill, stopEnd time.Duration
 	keep, log                                   string
-	crash                                       bool
+	crash, hang                                 bool
 }
 
 func parseMini(args []string) *miniFlags {
@@ -75,6 +75,7 @@ func parseMini(args []string) *miniFlags {
 	f.StringVar(&m.spec.Mark, "mark", "", "")
 	f.StringVar(&m.keep, "keep", "", "file to lock")
 	f.BoolVar(&m.crash, "crash", false, "after Wait, set a past deadline and exit without closing the guard")
+	f.BoolVar(&m.hang, "hang", false, "after Wait, hang like a release that gets no answer")
 	f.DurationVar(&m.spec.Grace, "grace", time.Minute, "")
 	f.DurationVar(&m.spec.MaxRun, "max-run", 0, "")
 	f.StringVar(&background, "survivors", "wait", "")
@@ -159,6 +160,9 @@ func mini(args []string) int {
 	m.schedule(c)
 	r := c.Wait()
 	m.write(record{Result: &r})
+	if m.hang {
+		time.Sleep(time.Hour)
+	}
 	if m.crash {
 		c.SetDeadline(boottime.Now(), 0)
 		time.Sleep(100 * time.Millisecond) // a faulty guard kills by then

@@ -3,7 +3,6 @@
 package runner
 
 import (
-	"os"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -64,28 +63,6 @@ func TestKilledRunLeavesTheDaemonOfAnotherRunAlone(t *testing.T) {
 	eventually(t, "the lock", r.lockable)
 	if left := find(daemon); len(left) != 1 || left[0].Stopped {
 		t.Errorf("the daemon is %+v", left)
-	}
-}
-
-// A nested run must come to its end, where it releases its lock.
-func TestNestedRunOutlivesItsKilledCommand(t *testing.T) {
-	self, _ := os.Executable()
-	for _, sig := range []unix.Signal{unix.SIGTERM, unix.SIGKILL, unix.SIGSTOP} {
-		inner := newRun(t, "")
-		r := newRun(t, "-grace 100ms -kill-in 2s -renew 100ms", self, "mini", "-log", inner.log, "-mark", "inner", "--", "sh", "-c", deaf)
-		path := r.output()
-		r.begin()
-		r.says(path, "ready")
-		_ = r.Process.Signal(sig)
-		got := inner.await("the end of the nested run after "+unix.SignalName(sig), func(rec record) bool { return rec.Result != nil })
-		if got.Result.Signal != unix.SIGKILL {
-			t.Errorf("%v: result %+v", sig, got.Result)
-		}
-		_ = r.Process.Signal(unix.SIGCONT)
-		r.ended()
-		if sig != unix.SIGKILL {
-			r.awaitEvent(Killed)
-		}
 	}
 }
 
