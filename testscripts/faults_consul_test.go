@@ -100,7 +100,7 @@ func TestConsulGroupSurvivesItsMembers(t *testing.T) {
 	s := consultest.Start(t)
 	c := s.Client()
 	shared := backendtest.Request("j", backendtest.Shared)
-	shared.TTL, shared.Grace = 2*time.Second, 2*time.Second
+	shared.TTL = 15 * time.Second // also the lock-delay
 	first := startLeased(t, consulURL(s.Addr()), "run", "--shared", "--ttl", "3s", "j", "--", "sh", "-c", tree)
 	first.awaitStart()
 	b := consulLock(t, s)
@@ -109,7 +109,8 @@ func TestConsulGroupSurvivesItsMembers(t *testing.T) {
 	third := backendtest.MustAcquire(t, b, shared)
 	writer := backendtest.Wait(t, consulLock(t, s), backendtest.Request("j", backendtest.Exclusive))
 	first.signal(syscall.SIGKILL)
-	for range 24 { // 12 s. The session of the killed dlock ends after at most 6 s
+	backendtest.Eventually(t, "the end of the killed reader's session", func() bool {
+		holders := len(backendtest.InspectOne(t, b, "j").Holders)
 		for _, h := range []backend.Hold{second, third} {
 			if _, err := h.Renew(t.Context()); err != nil {
 				t.Fatalf("a survivor cannot renew: %v", err)
@@ -117,8 +118,8 @@ func TestConsulGroupSurvivesItsMembers(t *testing.T) {
 		}
 		writer.StillWaits(t)
 		consulSession(t, c, "x/j/.lock")
-		time.Sleep(500 * time.Millisecond)
-	}
+		return holders == 2
+	})
 	queue, _, err := c.KV().List("x.dlock/j/", nil)
 	if err != nil {
 		t.Fatal(err)
@@ -134,8 +135,8 @@ func TestConsulGroupSurvivesItsMembers(t *testing.T) {
 	t.Logf("noticed after %v", time.Since(destroyed))
 	backendtest.MustRelease(t, second)
 	backendtest.MustRelease(t, writer.Hold(t))
-	if settled := time.Since(destroyed); settled < 3*time.Second {
-		t.Errorf("the writer got in %v after a reader's session was destroyed, whose command has 3s to end", settled)
+	if settled := time.Since(destroyed); settled < shared.TTL {
+		t.Errorf("the writer got in %v after a reader's session was destroyed, whose command has %v to end", settled, shared.TTL)
 	}
 }
 
