@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"testing"
 )
@@ -27,12 +28,16 @@ func Build(path, name, program string) error {
 // Install builds a Go program in the directory path. It names its version, as in example.com/program@v1.0.0.
 func Install(path, program string) error {
 	c := exec.Command("go", "install", noDebugInfo, "-ldflags=-s -w", program)
-	c.Env = append(os.Environ(), "GOBIN="+path)
-	return run(c)
+	return run(c, "GOBIN="+path)
 }
 
-func run(c *exec.Cmd) error {
-	c.Env = append(c.Environ(), "CGO_ENABLED=0", "GOGC=400") // the compiler trades memory for time
+// userEnv is the environment before any test has changed it. Tests set HOME and HTTPS_PROXY, which would keep the go
+// command from its caches and from the module proxy.
+var userEnv = os.Environ()
+
+// run runs a build with the user's environment and further variables.
+func run(c *exec.Cmd, env ...string) error {
+	c.Env = slices.Concat(userEnv, env, []string{"CGO_ENABLED=0", "GOGC=400"}) // the compiler trades memory for time
 	if out, err := c.CombinedOutput(); err != nil {
 		return fmt.Errorf("%w\n%s", err, out)
 	}
