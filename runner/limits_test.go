@@ -88,13 +88,17 @@ func TestGuardIsSmall(t *testing.T) {
 	r.finish()
 }
 
-// fileMemory returns how many kilobytes of files a process has mapped.
-func fileMemory(t *testing.T, pid int) (n int) {
+// fileMemory returns how many kilobytes of files a process has mapped. Files on a tmpfs count as shared memory.
+func fileMemory(t *testing.T, pid int) (sum int) {
 	status, err := os.ReadFile(procDir(pid) + "/status")
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, line, _ := strings.Cut(string(status), "RssFile:")
-	_, _ = fmt.Sscan(line, &n)
-	return n
+	for _, field := range []string{"RssFile:", "RssShmem:"} {
+		_, line, _ := strings.Cut(string(status), field)
+		n := 0
+		_, _ = fmt.Sscan(line, &n)
+		sum += n
+	}
+	return sum
 }
