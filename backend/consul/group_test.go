@@ -2,9 +2,6 @@ package consul_test
 
 import (
 	"net/http"
-	"net/http/httptest"
-	"net/http/httputil"
-	"net/url"
 	"strings"
 	"sync"
 	"testing"
@@ -19,15 +16,12 @@ func TestEachSharedHolderRenewsTheGroup(t *testing.T) {
 	t.Parallel()
 	server := consultest.Start(t)
 	var renewed sync.Map // the IDs of sessions
-	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: server.Addr()})
-	front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	url := consultest.Observe(t, server, func(r *http.Request) {
 		if id, ok := strings.CutPrefix(r.URL.Path, "/v1/session/renew/"); ok {
 			renewed.Store(id, true)
 		}
-		proxy.ServeHTTP(w, r)
-	}))
-	defer front.Close()
-	b := open(t, "consul://"+front.Listener.Addr().String()+"/x", "")
+	})
+	b := open(t, url+"/x", "")
 	defer b.Close()
 
 	var holds []backend.Hold

@@ -79,6 +79,14 @@ func front(
 	return "consul://" + strings.TrimPrefix(l.URL, "http://")
 }
 
+// Observe starts a proxy in front of a server, and returns its URL. The proxy calls see before it passes a request on.
+func Observe(t testing.TB, s *Server, see func(*http.Request)) string {
+	return front(t, s, new(atomic.Bool), func(proxy http.Handler, w http.ResponseWriter, r *http.Request) {
+		see(r)
+		proxy.ServeHTTP(w, r)
+	})
+}
+
 // Counter passes requests on to a server and counts them.
 type Counter struct {
 	URL  string
