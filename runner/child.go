@@ -152,7 +152,8 @@ func (c *child) sendKill() (left []proc.Process, over bool) {
 	case c.noNested:
 		_ = c.group.signal(unix.SIGKILL)
 	case !c.stop.killer.onlySpared:
-		// Once only nested runs are left, they need the CPU. The SIGCHLD for each stop would start the next round at once.
+		// Skip this if only nested runs are left. Each stop causes a SIGCHLD, which starts the next round at once. The
+		// runs would be stopped nearly all the time, and could not release their locks.
 		_ = c.group.signal(unix.SIGSTOP)
 	}
 	left = c.alive(c.stop.scope)

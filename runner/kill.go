@@ -20,7 +20,7 @@ type killer struct {
 	began      boottime.Instant
 	asked      map[int]bool // the nested runs that were sent SIGTERM
 	spared     bool         // the last round has left a nested run alive
-	onlySpared bool         // and it has found nothing else that it could kill
+	onlySpared bool         // spared, and the last round has found no other process that it may kill
 }
 
 // kill is one round of killing. The victims and their group may be stopped by SIGSTOP. Nested runs get at most half of
