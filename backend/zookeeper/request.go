@@ -11,8 +11,9 @@ import (
 
 // login remembers the credentials that a session has sent.
 type login struct {
-	mu   sync.Mutex
-	sent string
+	mu      sync.Mutex
+	sent    string
+	refusal error // set if the server has refused them. It then closes the connection, so later requests get no answer
 }
 
 // logIn sends the present credentials, unless the server knows them. It keeps earlier ones, with which the session
@@ -22,11 +23,11 @@ func (s *session) logIn() error {
 	defer s.login.mu.Unlock()
 	now := s.b.login.Load()
 	if now.Auth == s.login.sent {
-		return nil
+		return s.login.refusal
 	}
 	err := s.conn.AddAuth(now.AuthScheme, []byte(now.Auth))
-	if err == nil {
-		s.login.sent = now.Auth
+	if err == nil || is(err, zk.ErrAuthFailed) {
+		s.login.sent, s.login.refusal = now.Auth, err
 	}
 	return err
 }
