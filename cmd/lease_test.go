@@ -301,6 +301,13 @@ func TestEchoOfASignalEndsNoRelease(t *testing.T) {
 	}
 }
 
+func TestLockThatIsGrantedAfterASignalIsReleased(t *testing.T) {
+	l := startLeased(t, "--ttl", "1h", "signalled", "touch", "ran")
+	if err := l.Wait(); err == nil || l.exists("ran") || !l.exists("released") || l.said() != "" {
+		t.Errorf("%v: ran %v, released %v; stderr:\n%s", err, l.exists("ran"), l.exists("released"), l.said())
+	}
+}
+
 // A waiter that was suspended may get the lock when its lease is already over by its own clock. Only the
 // service knows whether that is so.
 func TestLockThatIsGrantedLateIsRenewedFirst(t *testing.T) {

@@ -18,6 +18,7 @@ import (
 // to renewals and releases: "hang", "lost" and "echo". It writes the end of each lease into the file "deadline".
 // It grants the locks "late" and "late and lost" when their lease is already over. For locks that begin with
 // "silent", it reports at most that they are busy, and never grants them. For "stuck", it also ignores the context.
+// It grants "signalled" only after a SIGTERM has cancelled the request.
 type scripted struct{ dir string }
 
 func openScripted(raw string, _ backend.Settings) (backend.Backend, error) {
@@ -40,6 +41,10 @@ func (s *scripted) Acquire(ctx context.Context, req backend.Request) (backend.Ho
 		}
 		<-ctx.Done()
 		return nil, fmt.Errorf("%w: %w", kind, context.Cause(ctx))
+	}
+	if req.Name == "signalled" {
+		_ = syscall.Kill(os.Getpid(), syscall.SIGTERM)
+		<-ctx.Done()
 	}
 	h := &scriptedHold{scripted: s, req: req}
 	lease, err := h.grant()

@@ -143,23 +143,15 @@ func TestZooKeeperSignalsWhileWaiting(t *testing.T) {
 // not know it yet.
 func TestZooKeeperSignalWhileTheAnswerIsOnItsWay(t *testing.T) {
 	t.Parallel()
-	s := zktest.Start(t)
+	s := zktest.Start(t, "maxSessionTimeout=600000")
 	client := s.Client()
-	r := relay.New(t, s.Addr())
-	nodes := func() int {
-		list, _, err := client.Children("/x/j")
-		if err != nil && !errors.Is(err, zk.ErrNoNode) {
-			t.Fatal(err)
+	signalsOnTheWay(t, s.Addr(), zkURL, func() (bool, error) {
+		nodes, _, err := client.Children("/x/j")
+		if errors.Is(err, zk.ErrNoNode) {
+			return false, nil
 		}
-		return len(list)
-	}
-	for _, sig := range endSignals {
-		signalOnTheWay(t, r, sig, zkURL(r.Addr()), func() bool { return nodes() > 0 })
-		if n := nodes(); n != 0 {
-			t.Errorf("%v: %d nodes are left", sig, n)
-			backendtest.Eventually(t, "they end with the session", func() bool { return nodes() == 0 })
-		}
-	}
+		return len(nodes) > 0, err
+	})
 }
 
 // TestZooKeeperNodeDeletedByHandStopsTheCommand: word of it comes at once.

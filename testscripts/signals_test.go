@@ -5,7 +5,6 @@ package testscripts
 import (
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/backendtest"
@@ -67,33 +66,29 @@ func TestSignalWhileTheAnswerIsOnItsWay(t *testing.T) {
 	t.Parallel()
 	s := redistest.Start(t)
 	client := s.Client()
-	r := relay.New(t, s.Addr())
-	for _, sig := range endSignals {
-		signalOnTheWay(t, r, sig, "redis://"+r.Addr(), func() bool { return client.Exists(t.Context(), "dlock:{j}").Val() == 1 })
-		if n := client.Exists(t.Context(), "dlock:{j}").Val(); n != 0 {
-			t.Errorf("%v: the lock is still held", sig)
-			client.Del(t.Context(), "dlock:{j}")
-		}
-	}
+	signalsOnTheWay(t, s.Addr(), redisURL, func() (bool, error) {
+		n, err := client.Exists(t.Context(), "dlock:{j}").Result()
+		return n > 0, err
+	})
 }
 
-// signalOnTheWay ends a dlock by a signal while the answer to its take is on its way through
-// r. It tries again when this machine was too slow for that.
-func signalOnTheWay(t *testing.T, r *relay.Relay, sig syscall.Signal, url string, taken func() bool) {
-	t.Helper()
-	const tries = 20
-	r.Delay(30 * time.Millisecond)
-	for try := 1; ; try++ {
-		l := startLeased(t, url, "run", "j", "--", "touch", "started")
-		for limit := time.Now().Add(patience); !taken() && !l.exists("started"); { // without a pause: the lock is held only for a moment
-			if time.Now().After(limit) {
-				t.Fatalf("timed out: the take; stderr:\n%s", l.said())
-			}
+// signalsOnTheWay sends each signal to a dlock whose server has granted the lock, while a relay keeps the reply. dlock
+// must release the lock, whose lease is longer than the test waits.
+func signalsOnTheWay(t *testing.T, addr string, url func(addr string) string, isTaken func() (bool, error)) {
+	taken := func() bool {
+		taken, err := isTaken()
+		if err != nil {
+			t.Error(err)
 		}
+		return taken
+	}
+	r := relay.New(t, addr)
+	for _, sig := range endSignals {
+		holding := r.HoldReplyWhen(taken)
+		l := startLeased(t, url(r.Addr()), "run", "--ttl", "10m", "j", "--", "touch", "started")
+		backendtest.Receive(t, holding, "the reply that grants the lock")
 		l.signal(sig)
-		if l.code(); !l.exists("started") || try == tries {
-			l.endedBy(sig)
-			return
-		}
+		l.endedBy(sig)
+		l.await("the release after "+sig.String(), func() bool { return !taken() })
 	}
 }

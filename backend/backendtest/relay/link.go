@@ -118,6 +118,9 @@ func (r *Relay) wait(way Way, c chunk) bool {
 	if o.rate > 0 {
 		left = time.Duration(len(c.data)) * time.Second / time.Duration(o.rate<<10)
 	}
+	if way == Replies && o.holds != nil && o.holds() {
+		left = held
+	}
 	if left > 0 {
 		select {
 		case <-time.After(left):

@@ -37,6 +37,7 @@ type order struct {
 	delay [2]time.Duration // on each Way
 	dial  time.Duration    // that a new connection takes
 	rate  int              // kilobytes in a second, each way; 0 means no limit
+	holds func() bool      // reports whether to keep a reply; may be nil
 }
 
 // New starts a relay to upstream, host:port. It ends with the test.
@@ -92,6 +93,21 @@ func (r *Relay) HoldRequests() { r.give(order{delay: [2]time.Duration{Requests: 
 
 // HoldReplies keeps what the server sends until Pass.
 func (r *Relay) HoldReplies() { r.give(order{delay: [2]time.Duration{Replies: held}}) }
+
+// HoldReplyWhen calls done before it delivers each reply. The first time that done returns true, it closes the channel,
+// and keeps the replies of that connection until Pass. Other connections pass.
+func (r *Relay) HoldReplyWhen(done func() bool) <-chan struct{} {
+	holding := make(chan struct{})
+	var used atomic.Bool
+	r.give(order{holds: func() bool {
+		if used.Load() || !done() || used.Swap(true) {
+			return false
+		}
+		close(holding)
+		return true
+	}})
+	return holding
+}
 
 // Cut ends all connections and drops held data. New connections pass.
 func (r *Relay) Cut() {

@@ -162,6 +162,23 @@ func TestHeldRepliesArriveLate(t *testing.T) {
 	hear(t, c, "a")
 }
 
+func TestOneHeldReplyLetsOtherConnectionsPass(t *testing.T) {
+	addr, got := echo(t)
+	r := relay.New(t, addr)
+	holding := r.HoldReplyWhen(func() bool { return len(got) >= 2 })
+	c := dial(t, r.Addr())
+	say(t, c, "a")
+	hear(t, c, "a")
+	say(t, c, "b")
+	backendtest.Receive(t, holding, "the second reply")
+	other := dial(t, r.Addr())
+	say(t, other, "c")
+	hear(t, other, "c")
+	hearNothing(t, c)
+	r.Pass()
+	hear(t, c, "b")
+}
+
 func TestDelayAndSlow(t *testing.T) {
 	addr, _ := echo(t)
 	r := relay.New(t, addr)
