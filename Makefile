@@ -60,7 +60,7 @@ check:
 # "make lint" runs go vet.
 TESTFLAGS = -vet=off -p 3 -parallel 8 -timeout 40m
 
-# Consul takes minutes to build, but only once. The packages that need it run last, the longest first.
+# Consul takes minutes to build, but only once. The packages that need it run last.
 test:
 	./tools/install-deps test
 	$(MAKE) -j2 consul tests
@@ -68,10 +68,14 @@ test:
 consul:
 	nice go test -vet=off -timeout 40m ./backend/backendtest/consultest
 
-LAST = ./testscripts ./backend/consul ./backend/backendtest/torture ./testscripts/upgrade
+# Each of these packages can keep two CPUs busy, so they run one at a time. Side by side, they delay their servers for
+# longer than dlock waits for them.
+HEAVY = ./backend/backendtest/torture ./testscripts/upgrade ./testscripts
 
+# ./runner starts first because it takes long.
 tests:
-	go test $(TESTFLAGS) $$(go list ./... | grep -vE '/(torture|testscripts|consul|upgrade)$$') $(LAST)
+	go test $(TESTFLAGS) ./runner $$(go list ./... | grep -vE '/(runner|torture|testscripts|consul|upgrade)$$') ./backend/consul
+	go test $(TESTFLAGS) -p 1 $(HEAVY)
 
 KUBERNETES = ./tools/with-server kubernetes-1.34
 IF_KUBERNETES = $(if $(filter kubernetes,$(BACKEND)),$(KUBERNETES))
