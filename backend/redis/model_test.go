@@ -137,7 +137,9 @@ type history struct {
 	told       []string // messages that the model sent in this operation
 	log        []string
 	stats      *stats
-	over       bool // an expiry was too close, or it failed
+	slowest    time.Duration // of the calls since the lock was last free
+	margin     time.Duration // by which the server and the model may differ in this call
+	over       bool          // an expiry was too close, or it failed
 
 	failure string // the first one
 }
@@ -243,13 +245,16 @@ func (h *history) owner(token string) backend.Owner {
 	return backend.Owner{Kind: h.kinds[token], Host: token[:8]}
 }
 
-// at is the moment as the scripts see it, in whole milliseconds. The history is over
-// if something ends very near: the server judges expiries by when a script began, and may
-// have been held up before it looked at the clock, for no longer than the call took.
+// at returns the time as the scripts see it, in whole milliseconds. It ends the history if an expiry is within the
+// margin. A script reads the clock several times, and the server may be descheduled in between. That can happen in this
+// call, and in the call that set the expiry.
 func (h *history) at(micros uint64, took time.Duration) record.Time {
 	now := record.Time(micros / 1000 * 1000)
-	near := 6*time.Millisecond + took
-	ends := func(e record.Time) bool { return e != 0 && e.Sub(now)+now.Sub(e) < near }
+	if len(h.rec.Holders) == 0 {
+		h.slowest = 0
+	}
+	h.margin, h.slowest = 6*time.Millisecond+took+h.slowest, max(h.slowest, took)
+	ends := func(e record.Time) bool { return e != 0 && e.Sub(now)+now.Sub(e) < h.margin }
 	if slices.ContainsFunc(h.rec.Holders, func(o record.Holder) bool { return ends(o.Expires) }) ||
 		slices.ContainsFunc(h.rec.Queue, func(w record.Waiter) bool { return ends(w.Expires) }) {
 		h.over = true
@@ -605,9 +610,9 @@ func (h *history) refused(err error, r reply) {
 	h.fail("model: %v; Redis: %v", err, r)
 }
 
-// near allows for the milliseconds between TIME and PTTL, on a busy machine.
+// near compares the time that is left of a lease.
 func (h *history) near(want, got time.Duration) {
-	if d := want - got; d < -25*time.Millisecond || d > 25*time.Millisecond {
+	if (want - got).Abs() > h.margin {
 		h.fail("model: %v left; Redis: %v", want, got)
 	}
 }
