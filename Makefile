@@ -72,9 +72,12 @@ consul:
 # longer than dlock waits for them.
 HEAVY = ./backend/backendtest/torture ./testscripts/upgrade ./testscripts
 
-# ./runner starts first because it takes long.
+# All other packages. ./runner starts first because it takes long.
+PACKAGES = $(subst github.com/dlock/dlock,.,$(shell go list ./...))
+LIGHT = ./runner $(filter-out ./runner ./backend/consul $(HEAVY),$(PACKAGES)) ./backend/consul
+
 tests:
-	go test $(TESTFLAGS) ./runner $$(go list ./... | grep -vE '/(runner|torture|testscripts|consul|upgrade)$$') ./backend/consul
+	go test $(TESTFLAGS) $(LIGHT)
 	go test $(TESTFLAGS) -p 1 $(HEAVY)
 
 KUBERNETES = ./tools/with-server kubernetes-1.34
