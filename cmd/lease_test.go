@@ -303,8 +303,8 @@ func TestEchoOfASignalEndsNoRelease(t *testing.T) {
 
 func TestLockThatIsGrantedAfterASignalIsReleased(t *testing.T) {
 	l := startLeased(t, "--ttl", "1h", "signalled", "touch", "ran")
-	if err := l.Wait(); err == nil || l.exists("ran") || !l.exists("released") || l.said() != "" {
-		t.Errorf("%v: ran %v, released %v; stderr:\n%s", err, l.exists("ran"), l.exists("released"), l.said())
+	if code := l.code(t); code != 128+int(syscall.SIGTERM) || l.exists("ran") || !l.exists("released") || l.said() != "" {
+		t.Errorf("exit code %d, ran %v, released %v; stderr:\n%s", code, l.exists("ran"), l.exists("released"), l.said())
 	}
 }
 
