@@ -72,8 +72,9 @@ consul:
 # longer than dlock waits for them.
 HEAVY = ./backend/backendtest/torture ./testscripts/upgrade ./testscripts
 
-# All other packages. ./runner starts first because it takes long.
 PACKAGES = $(subst github.com/dlock/dlock,.,$(shell go list ./...))
+
+# The packages that are not HEAVY. ./runner starts first because it takes long.
 LIGHT = ./runner $(filter-out ./runner ./backend/consul $(HEAVY),$(PACKAGES)) ./backend/consul
 
 tests:

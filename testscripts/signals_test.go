@@ -76,11 +76,11 @@ func TestSignalWhileTheAnswerIsOnItsWay(t *testing.T) {
 // must release the lock, whose lease is longer than the test waits.
 func signalsOnTheWay(t *testing.T, addr string, url func(addr string) string, isTaken func() (bool, error)) {
 	taken := func() bool {
-		taken, err := isTaken()
+		ok, err := isTaken()
 		if err != nil {
-			t.Error(err)
+			t.Error(err) // not Fatal, since the relay calls this from another goroutine
 		}
-		return taken
+		return ok
 	}
 	r := relay.New(t, addr)
 	for _, sig := range endSignals {

@@ -137,8 +137,8 @@ type history struct {
 	told       []string // messages that the model sent in this operation
 	log        []string
 	stats      *stats
-	slowest    time.Duration // of the calls since the lock was last free
-	margin     time.Duration // by which the server and the model may differ in this call
+	slowest    time.Duration // the longest call since the lock was last free
+	margin     time.Duration // how far the server and the model may differ in this call
 	over       bool          // an expiry was too close, or it failed
 
 	failure string // the first one
@@ -253,7 +253,8 @@ func (h *history) at(micros uint64, took time.Duration) record.Time {
 	if len(h.rec.Holders) == 0 {
 		h.slowest = 0
 	}
-	h.margin, h.slowest = 6*time.Millisecond+took+h.slowest, max(h.slowest, took)
+	h.margin = 6*time.Millisecond + took + h.slowest
+	h.slowest = max(h.slowest, took)
 	ends := func(e record.Time) bool { return e != 0 && e.Sub(now)+now.Sub(e) < h.margin }
 	if slices.ContainsFunc(h.rec.Holders, func(o record.Holder) bool { return ends(o.Expires) }) ||
 		slices.ContainsFunc(h.rec.Queue, func(w record.Waiter) bool { return ends(w.Expires) }) {

@@ -94,8 +94,8 @@ func (r *Relay) HoldRequests() { r.give(order{delay: [2]time.Duration{Requests: 
 // HoldReplies keeps what the server sends until Pass.
 func (r *Relay) HoldReplies() { r.give(order{delay: [2]time.Duration{Replies: held}}) }
 
-// HoldReplyWhen calls done before it delivers each reply. The first time that done returns true, it closes the channel,
-// and keeps the replies of that connection until Pass. Other connections pass.
+// HoldReplyWhen makes the relay call done before each reply. When done first returns true, the relay closes the returned
+// channel. It then keeps the replies of that connection until Pass. Other connections are not affected.
 func (r *Relay) HoldReplyWhen(done func() bool) <-chan struct{} {
 	holding := make(chan struct{})
 	var used atomic.Bool
