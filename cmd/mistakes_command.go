@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/backend/services"
 	"github.com/dlock/dlock/internal/text"
 	"github.com/dlock/dlock/runner"
 )
@@ -16,7 +18,7 @@ import (
 // shellWords are built into shells, so PATH has no such program.
 const shellWords = "cd source . export unset set eval exec exit alias umask ulimit command type read if for while until case ! ( {"
 
-// notFound turns "command not found" into advice for frequent mistakes: a missing lock name, flags
+// notFound turns "command not found" into advice for frequent mistakes: a missing lock name or --backend, flags
 // after the name, and a shell command without -c.
 func (o *runOptions) notFound(err error) error {
 	const (
@@ -30,6 +32,9 @@ func (o *runOptions) notFound(err error) error {
 	e, command := &exitError{code: start.Code, msg: err.Error(), hint: startHint(start)}, o.command[0]
 	variable, _, assigns := strings.Cut(command, "=")
 	switch nameIsProgram := !o.named && isProgram(o.name); {
+	case !o.named && services.Find(o.name) != nil:
+		e.lock = backend.SchemeOf(o.name) + "://…" // the rest may contain a password
+		e.msg, e.hint = "command not found, since this URL was taken as the lock name", backendHint
 	case command == "":
 		e.msg = `"": command not found`
 	case command == "-c":

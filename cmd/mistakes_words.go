@@ -31,6 +31,8 @@ var intents = []struct{ words, purpose, command, args string }{
 	{"check test ping", "check the lock service", "doctor", ""},
 }
 
+const backendHint = "name the lock service with a flag: dlock run --backend URL NAME -- COMMAND"
+
 // unknownSubcommand returns the error for a first word that is not a subcommand.
 func unknownSubcommand(c *cobra.Command, args []string) error {
 	if len(args) == 0 {
@@ -59,7 +61,7 @@ func subcommandHint(root *cobra.Command, word string, rest []string) string {
 	case hasTypographicDash(word):
 		return dashHint
 	case strings.Contains(word, "://"):
-		return "name the lock service with a flag: dlock run --backend URL NAME -- COMMAND"
+		return backendHint
 	case isPath && !isProgram(word) && len(rest) > 0:
 		return "to lock a file, as flock(1) does: dlock flock " + text.ShellQuote(word) + " COMMAND"
 	case isPath:
