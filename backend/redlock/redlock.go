@@ -84,10 +84,14 @@ func New(opts Options) *Backend {
 
 // Limits returns what the service can do.
 func (b *Backend) Limits() backend.Limits {
-	return backend.Limits{
+	limits := backend.Limits{
 		Kind: "redlock", Address: b.opts.address(), Modes: backend.AllModes, Unordered: true,
-		MinTTL: time.Second, MaxTTL: backend.MaxTTL, Memory: redis.Memory, Connect: b.opts.Servers[0].Connect,
+		MinTTL: time.Second, MaxTTL: backend.MaxTTL, Memory: redis.Memory,
 	}
+	for _, s := range b.opts.Servers {
+		limits.Connect = max(limits.Connect, s.Connect)
+	}
+	return limits
 }
 
 // Locate returns the servers, the database and the key of a lock.

@@ -104,3 +104,12 @@ func TestCheapWait(t *testing.T) {
 	}
 	backendtest.MustRelease(t, held)
 }
+
+func TestLimitsNeedNoServer(t *testing.T) {
+	t.Parallel()
+	b := New(Options{})
+	defer b.Close()
+	if got := b.Limits(); got.Kind != "redlock" || got.Connect != 0 {
+		t.Errorf("the limits are %+v", got)
+	}
+}
