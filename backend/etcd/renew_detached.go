@@ -28,7 +28,7 @@ func (h *hold) renewDetached(ctx context.Context) (backend.Lease, error) {
 // extend is one try of renewDetached. Since the TTL of a lease cannot change, another TTL needs a new lease.
 //
 // A longer lease is left alone until less than h.ttl remains of it. Renewing a lease does not change its key, so a
-// transaction cannot tell whether somebody has done that since. That is why info.Renewal is stored first, and why a renewal
+// transaction cannot detect a renewal by somebody else. That is why info.Renewal is stored first, and why a renewal
 // of the whole lease counts only if the entry has no Renewal afterwards.
 func (h *hold) extend(ctx context.Context) (backend.Lease, error) {
 	e, _, err := h.read(ctx)

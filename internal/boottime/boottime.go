@@ -21,7 +21,7 @@ const Apart = "+"
 const InContainer = Apart + "container"
 
 // Virtual reads a simulated clock, and reports whether the calling goroutine runs under one. Only package
-// virtualtime sets it, which is no part of the binary.
+// virtualtime sets it, and the binary does not include that package.
 var Virtual func() (Instant, bool)
 
 // Now reads the clock.

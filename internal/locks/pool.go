@@ -118,7 +118,7 @@ func (a *Attempt) freeFirst(ctx context.Context) []string {
 }
 
 // nameMembers sets Holder.Member for the slots of pools. A slot is taken before its member is known, so only the member's
-// lock shows who has it. complete says that list has all locks. Otherwise they are read, but only if list has a pool.
+// lock shows its holder. complete says that list has all locks. Otherwise they are read, but only if list has a pool.
 func (s *Service) nameMembers(ctx context.Context, list []backend.Status, complete bool) {
 	var slots []*backend.Holder
 	for _, st := range list {
