@@ -133,6 +133,7 @@ type history struct {
 	rec        record.Record
 	subscribed map[string]bool
 	tokens     []string
+	modes      []backend.Mode
 	kinds      map[string]backend.OwnerKind
 	told       []string // messages that the model sent in this operation
 	log        []string
@@ -149,6 +150,9 @@ func newHistory(t *testing.T, addr string, random *rand.Rand, s *stats) *history
 		t: t, random: random, name: uuid.NewString(), stats: s,
 		b:          New(Options{Namespace: "model", Addrs: []string{addr}}),
 		subscribed: map[string]bool{}, kinds: map[string]backend.OwnerKind{},
+		modes: []backend.Mode{
+			{Kind: backend.Exclusive}, {Kind: backend.Exclusive}, {Kind: backend.Shared}, {Kind: backend.Slots, N: 2}, {Kind: backend.Slots, N: 3},
+		},
 	}
 	h.keys, _ = h.b.keys(h.name, "")
 	h.sub = h.b.client().Subscribe(t.Context(), h.marker())
@@ -193,8 +197,11 @@ func (h *history) run(steps int) {
 		h.take, h.take, h.take, h.wait, h.wait, h.wait, h.renew, h.renew, h.release, h.release,
 		h.withdraw, h.revoke, h.foreign, h.remove, h.subscribe, h.subscribe, h.pass, h.pass, h.pass,
 	}
-	if h.random.IntN(8) == 0 { // one job that runs again and again, which the short scripts serve
+	switch h.random.IntN(8) {
+	case 0: // one job that runs again and again, which the short scripts serve
 		h.tokens, ops = h.tokens[:1], []func(){h.take, h.release}
+	case 1: // three or more holders at once, which mixed modes almost never reach
+		h.modes, ops = []backend.Mode{{Kind: backend.Shared}}, []func(){h.take, h.take, h.take, h.renew, h.release, h.pass}
 	}
 	for range steps {
 		h.told = nil
@@ -286,7 +293,7 @@ func (h *history) wait() { h.claim(h.ms(60, 400)) }
 
 func (h *history) claim(queueTTL time.Duration) {
 	token, ttl := h.token(), h.ms(60, 400)
-	m := []backend.Mode{{Kind: backend.Exclusive}, {Kind: backend.Exclusive}, {Kind: backend.Shared}, {Kind: backend.Slots, N: 2}, {Kind: backend.Slots, N: 3}}[h.random.IntN(5)]
+	m := h.modes[h.random.IntN(len(h.modes))]
 	a, err := h.b.newAcquisition(backend.Request{
 		Name: h.name, Token: token, Mode: m, TTL: ttl, Owner: h.owner(token), Detached: h.kinds[token] == backend.Detached,
 	})
