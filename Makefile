@@ -34,7 +34,8 @@ export CGO_ENABLED = 0
 export GOFLAGS := -trimpath $(GOFLAGS)
 
 .PHONY: build package snapshot check test tests programs lint test-kubernetes test-upgrade test-versions record-release
-.PHONY: full full-race full-long torture torture-exclusion torture-survival faults long-run fuzz speed speed-queue speed-inspect speed-outage
+.PHONY: full full-light full-heavy full-race full-race-heavy full-long full-searches
+.PHONY: torture torture-exclusion torture-survival faults long-run fuzz speed speed-queue speed-inspect speed-outage
 
 build:
 	go build -ldflags='-s -w -X github.com/dlock/dlock/cmd.release=$(VERSION)' -o dlock .
@@ -116,21 +117,35 @@ test-versions:
 	./tools/test-versions $(SERVERS)
 
 FULLFLAGS = -vet=off -tags full -count=1 -timeout 120m
+RACE = CGO_ENABLED=1 DLOCK_FULL=1 go test $(FULLFLAGS) -parallel 4 -race -skip '$(SEARCHES)'
 
-# These searches use one goroutine, so the race detector would only slow them down.
-SEARCHES = ^(TestExploreAll|TestEveryOrderOf.*)$$
+# These searches compare with a model, so the race detector would only slow them down.
+SEARCHES = ^(TestExploreAll|TestEveryOrderOf.*|TestYear|TestTheModelFindsWrongScripts)$$
 
+# As in "make test", the heavy packages never run beside the others. A stage that fails does not stop the next one.
 full:
 	./tools/install-deps full
-	$(MAKE) -j2 programs test-kubernetes
-	$(MAKE) -j2 --keep-going full-race full-long
+	$(MAKE) programs
+	$(MAKE) -j1 --keep-going full-light full-heavy full-searches
 
+full-light:
+	$(MAKE) -j2 --keep-going full-race test-kubernetes
+
+full-heavy:
+	$(MAKE) -j2 --keep-going full-race-heavy full-long
+
+# ZooKeeper's tests start first, since they wait for 20 minutes.
 full-race:
-	CGO_ENABLED=1 DLOCK_FULL=1 go test $(FULLFLAGS) -parallel 4 -race -skip '$(SEARCHES)' ./...
+	$(RACE) -p 3 ./backend/zookeeper $(LIGHT) $(BUILT_SERVERS)
+
+full-race-heavy:
+	$(RACE) -p 1 $(HEAVY)
 
 full-long:
 	DLOCK_FULL=1 go test $(FULLFLAGS) -parallel 8 ./testscripts
-	DLOCK_FULL=1 go test $(FULLFLAGS) -run '$(SEARCHES)' ./backend/queue ./backend/record
+
+full-searches:
+	DLOCK_FULL=1 go test $(FULLFLAGS) -run '$(SEARCHES)' ./backend/queue ./backend/record ./backend/redis ./internal/locks/schedule
 
 TORTURE = DLOCK_FULL=1 TORTURE_DURATION=$(DURATION) TORTURE_SEED=$(SEED) TORTURE_BACKEND='$(BACKEND)' $(IF_KUBERNETES) \
 	go test -vet=off -tags full,$(filter kubernetes,$(BACKEND)) -count=1 -timeout 24h -v ./backend/backendtest/torture

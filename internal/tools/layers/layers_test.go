@@ -56,6 +56,7 @@ type goPackage struct {
 // product returns all packages that the program and the package lock contain.
 func product(t *testing.T) map[string]goPackage {
 	list := exec.Command("go", "list", "-deps", "-export", "-json=ImportPath,Dir,Export,GoFiles,Imports", module, module+"/lock")
+	list.Env = append(os.Environ(), "CGO_ENABLED=0") // as it is released, also under the race detector
 	list.Stderr = os.Stderr
 	out, err := list.Output()
 	if err != nil {
