@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -110,20 +111,26 @@ func TestWatchOfManyLocks(t *testing.T) {
 		}
 		t.Run(s.name, func(t *testing.T) {
 			address := s.start(t)(t.TempDir(), 1)
-			waiters := crowd(t, open(t, address))
+			waiters := crowd(t, address)
 			t.Logf("%v a look", watchCPU(t, address, waiters).Round(time.Microsecond))
 		})
 	}
 }
 
 // crowd takes many locks, and waits for one of them many times. It returns the number of waiters that inspect shows.
-func crowd(t *testing.T, b backend.Backend) int {
+func crowd(t *testing.T, address string) int {
 	t.Helper()
+	b := open(t, address)
 	for i := range watchedLocks {
 		backendtest.MustAcquire(t, b, backendtest.Detached(backendtest.Request(fmt.Sprintf("lock-%03d", i), backendtest.Exclusive), time.Hour))
 	}
 	if b.Limits().Unordered {
 		return 0
+	}
+	const waitersPerClient = 5 // MySQL sees only eight waiters of one client
+	var clients []backend.Backend
+	for range watchedWaiters / waitersPerClient {
+		clients = append(clients, slices.Repeat([]backend.Backend{open(t, address)}, waitersPerClient)...)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	var waiting sync.WaitGroup
@@ -131,11 +138,11 @@ func crowd(t *testing.T, b backend.Backend) int {
 		cancel()
 		waiting.Wait()
 	})
-	for range watchedWaiters {
+	for _, client := range clients {
 		waiting.Go(func() {
 			req := backendtest.Request("lock-000", backendtest.Exclusive)
 			req.TTL = time.Hour
-			_, _ = b.Acquire(ctx, req) // until the test is over
+			_, _ = client.Acquire(ctx, req) // until the test is over
 		})
 	}
 	backendtest.Eventually(t, "all wait", func() bool { return len(backendtest.InspectOne(t, b, "lock-000").Waiters) == watchedWaiters })
