@@ -54,7 +54,23 @@ var defaults = []string{
 // the defaults.
 func Start(t testing.TB, settings ...string) *Server {
 	t.Helper()
-	return start(t, append([]string{"-XX:SharedArchiveFile=" + classes(t)}, settings...))
+	s := start(t, append([]string{"-XX:SharedArchiveFile=" + classes(t)}, settings...))
+	if len(settings) == 0 { // with others, the server may refuse this client
+		s.warmUp()
+	}
+	return s
+}
+
+// warmUp opens and closes a session. The first one makes Java load classes, which on a busy machine takes longer than
+// dlock run --no-wait waits for an answer.
+func (s *Server) warmUp() {
+	s.t.Helper()
+	c := s.Client()
+	defer c.Close()
+	backendtest.Eventually(s.t, "the first session", func() bool {
+		_, _, err := c.Children("/")
+		return err == nil
+	})
 }
 
 func start(t testing.TB, settings []string) *Server {
