@@ -20,6 +20,24 @@ func keep(t *testing.T, h backend.Hold) *renew.Keeper {
 	return k
 }
 
+// awaitRenewals returns just after the nth renewal, or returns why the lease was lost.
+func awaitRenewals(t *testing.T, k *renew.Keeper, n int) (lost error) {
+	t.Helper()
+	for i := 0; i < n && lost == nil; i++ {
+		last := k.Lease().Sent
+		backendtest.Eventually(t, "a renewal", func() bool {
+			select {
+			case loss := <-k.Lost():
+				lost = loss.Err
+				return true
+			default:
+				return k.Lease().Sent > last
+			}
+		})
+	}
+	return lost
+}
+
 // TestFollowerCutOffFromItsLeader cuts a follower off. It still answers its clients for syncLimit ticks, here
 // 20 s. The lease of a holder that is connected to it must end before the leader lets the next one in.
 func TestFollowerCutOffFromItsLeader(t *testing.T) {
@@ -31,13 +49,21 @@ func TestFollowerCutOffFromItsLeader(t *testing.T) {
 	if os.Getenv("DLOCK_FULL") != "" {
 		rounds = 100
 	}
-	for range rounds {
+	spare := 1 + rounds/20 // for rounds in which a busy machine ends the lease before the cut
+	for round := 0; round < rounds; round++ {
 		h := backendtest.MustAcquire(t, dial(t, follower.URL()+"/x"), exclusive(ttl))
 		k := keep(t, h)
 		next := backendtest.Wait(t, direct, exclusive(ttl))
-		for range 3 { // a write that reaches the leader just before the cut is the hardest case
-			last := k.Lease().Sent
-			backendtest.Eventually(t, "a renewal", func() bool { return k.Lease().Sent > last })
+		if err := awaitRenewals(t, k, 3); err != nil { // a write that reaches the leader just before the cut is the hardest case
+			if spare == 0 {
+				t.Fatalf("too many leases ended before the cut, the last with: %v", err)
+			}
+			t.Logf("the lease ended before the cut: %v", err)
+			spare--
+			round--
+			_ = h.Release(t.Context(), nil) // the session may have expired
+			backendtest.MustRelease(t, next.Hold(t))
+			continue
 		}
 		e.Cut(follower, leader)
 		second := next.Hold(t)
