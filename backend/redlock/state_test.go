@@ -113,3 +113,13 @@ func TestLimitsNeedNoServer(t *testing.T) {
 		t.Errorf("the limits are %+v", got)
 	}
 }
+
+func TestTurnWithAnyNumberOfWaiters(t *testing.T) {
+	t.Parallel()
+	w := waiter{took: 91685185 * time.Nanosecond}
+	for _, waiters := range []string{"", "-3", "0", "1", "2", "140344612182023", "9223372036854775807", "-9223372036854775808"} {
+		if got := w.turn(waiters); got < 0 || got > longestPoll {
+			t.Errorf("with %q waiters, the turn comes after %v", waiters, got)
+		}
+	}
+}

@@ -72,7 +72,11 @@ func (w *waiter) hear(token string) int {
 // the lock on some servers, and none a majority.
 func (w *waiter) turn(waiters string) time.Duration {
 	n, _ := strconv.Atoi(waiters)
-	return min(rand.N(time.Duration(max(n-1, 0))*w.took+1), longestPoll)
+	if n > 1_000_000 { // Valkey 9.1 reports such a number for some small crowds, such as 8 or 16 subscribers
+		n = 16
+	}
+	others := max(n, 1) - 1
+	return min(rand.N(time.Duration(others)*w.took+1), longestPoll)
 }
 
 // pause returns how long to wait without an announcement.
