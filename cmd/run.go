@@ -94,7 +94,7 @@ func (a *app) run(o *runOptions, summary *runSummary) error {
 	guard := a.startGuard(o.name) // first, because it takes the longest
 	defer guard.Close()
 	signals := runner.Subscribe()
-	a.ui.await = signals.Await
+	a.ui.printAfter(signals.Await)
 	path, err := runner.Find(o.command[0])
 	if err != nil {
 		return o.notFound(err)

@@ -23,11 +23,25 @@ type ui struct {
 	quiet    bool
 	verbose  bool
 	json     bool
-	await    func() // returns when writing to a closed stderr can no longer kill dlock; may be nil
 
 	mu      sync.Mutex
-	queue   chan string   // to the goroutine that prints; nil until the first message
+	await   func()        // see printAfter; may be nil
+	queue   chan message  // to the goroutine that prints; nil until the first message
 	printed chan struct{} // closed when that goroutine has ended
+}
+
+// message is a line that waits to be printed.
+type message struct {
+	line  string
+	await func() // may be nil
+}
+
+// printAfter delays all further messages until await returns, which is when writing to a closed stderr can no longer kill
+// dlock.
+func (u *ui) printAfter(await func()) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.await = await
 }
 
 // fail prints an error, even with --quiet.
@@ -139,22 +153,22 @@ func (u *ui) write(line string) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if u.queue == nil {
-		u.queue, u.printed = make(chan string, queueLength), make(chan struct{})
+		u.queue, u.printed = make(chan message, queueLength), make(chan struct{})
 		go u.printQueue(u.queue, u.printed)
 	}
 	select {
-	case u.queue <- line:
+	case u.queue <- message{line, u.await}:
 	default:
 	}
 }
 
-func (u *ui) printQueue(queue <-chan string, printed chan<- struct{}) {
+func (u *ui) printQueue(queue <-chan message, printed chan<- struct{}) {
 	defer close(printed)
-	if u.await != nil {
-		u.await()
-	}
-	for line := range queue {
-		_, _ = io.WriteString(u.out, line)
+	for m := range queue {
+		if m.await != nil {
+			m.await()
+		}
+		_, _ = io.WriteString(u.out, m.line)
 	}
 }
 

@@ -85,3 +85,16 @@ func TestRepeatedFlags(t *testing.T) {
 		}
 	}
 }
+
+// A warning about the command line starts the goroutine that prints before dlock run handles signals.
+func TestLaterMessagesWaitForTheSignalHandlers(t *testing.T) {
+	var out bytes.Buffer
+	u := &ui{out: &out}
+	u.warn("", "early")
+	u.printAfter(func() { out.WriteString("ready\n") })
+	u.warn("", "late")
+	u.flush()
+	if got, want := out.String(), "dlock: warning: early\nready\ndlock: warning: late\n"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
