@@ -78,14 +78,15 @@ func TestTokenRequestsOutlastTheOutage(t *testing.T) {
 
 func TestPatienceOfARun(t *testing.T) {
 	const noWait, free, busy = 0, false, true
+	const givesUp = 3500 * time.Millisecond // tries for 1 s, a random pause of up to 1.5 s, and 1 s to withdraw
 	for name, c := range map[string]struct {
 		wait, period, outage, down time.Duration
 		busy                       bool
 		want                       string
 		within                     time.Duration
 	}{
-		"no wait":                     {noWait, 0, 0, time.Minute, free, "unavailable", 3 * time.Second},
-		"no wait, frequent job":       {noWait, 59 * time.Minute, 0, time.Minute, free, "unavailable", 3 * time.Second},
+		"no wait":                     {noWait, 0, 0, time.Minute, free, "unavailable", givesUp},
+		"no wait, frequent job":       {noWait, 59 * time.Minute, 0, time.Minute, free, "unavailable", givesUp},
 		"no wait, hourly job":         {noWait, time.Hour, 0, time.Minute, free, "taken", 62 * time.Second},
 		"hourly job, shorter outage":  {noWait, time.Hour, 5 * time.Second, time.Minute, free, "unavailable", 9 * time.Second},
 		"no wait, busy":               {noWait, 0, failover, 0, busy, "busy", 0},
