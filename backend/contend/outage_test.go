@@ -120,32 +120,28 @@ func (f *flapping) Try(ctx context.Context) (backend.Hold, error) {
 // A try that hangs for long would miss the time between two outages, and both would count as one.
 func TestTimeBetweenTwoOutagesIsUsed(t *testing.T) {
 	const outage, between = time.Minute, 7 * time.Second
-	for first := time.Second; first < outage; first += 700 * time.Millisecond {
-		synctest.Test(t, func(t *testing.T) {
-			back := time.Now().Add(first)
-			service := &flapping{down{until: back, silent: true}, back.Add(between)}
-			if _, err := contend.Acquire(t.Context(), backend.Request{NoWait: true, Outage: outage}, service); err != nil {
-				t.Fatalf("after an outage of %v: %v", first, err)
-			}
-		})
-	}
-}
-
-func TestReleaseUsesTheTimeBetweenTwoOutages(t *testing.T) {
-	const outage, between = time.Minute, 7 * time.Second
-	for first := time.Second; first < outage; first += 700 * time.Millisecond {
-		synctest.Test(t, func(t *testing.T) {
-			back := time.Now().Add(first)
-			service := &flapping{down{until: back, silent: true}, back.Add(between)}
-			ctx, cancel := context.WithTimeout(t.Context(), contend.Outlast(outage))
+	requests := map[string]func(context.Context, *flapping) error{
+		"take": func(ctx context.Context, service *flapping) error {
+			_, err := contend.Acquire(ctx, backend.Request{NoWait: true, Outage: outage}, service)
+			return err
+		},
+		"release": func(ctx context.Context, service *flapping) error {
+			ctx, cancel := context.WithTimeout(ctx, contend.Outlast(outage))
 			defer cancel()
-			err := contend.Release(ctx, func(ctx context.Context) error {
+			return contend.Release(ctx, func(ctx context.Context) error {
 				_, err := service.Try(ctx)
 				return err
 			})
-			if err != nil {
-				t.Fatalf("after an outage of %v: %v", first, err)
-			}
-		})
+		},
+	}
+	for name, request := range requests {
+		for first := time.Second; first < outage; first += 700 * time.Millisecond {
+			synctest.Test(t, func(t *testing.T) {
+				back := time.Now().Add(first)
+				if err := request(t.Context(), &flapping{down{until: back, silent: true}, back.Add(between)}); err != nil {
+					t.Fatalf("%s after an outage of %v: %v", name, first, err)
+				}
+			})
+		}
 	}
 }
