@@ -61,13 +61,9 @@ func (b *Backend) checkConditions(ctx context.Context, create bool) error {
 // quickKeys spreads the probes of jobs that start together. SeaweedFS and R2 delay a second write to one key by a second.
 const quickKeys = 64
 
-// quickProbe tries to replace an object that does not exist. Some stores create it then, and must refuse a second try.
+// quickProbe tries to replace an object that does not exist.
 func (b *Backend) quickProbe(ctx context.Context) error {
-	key := fmt.Sprint(b.dir(), probeKey, "-", rand.N(quickKeys))
-	if err := b.mustRefuse(ctx, key, wrongETag); !errors.Is(err, backend.ErrUnsupported) {
-		return err
-	}
-	return b.mustRefuse(ctx, key, wrongETag)
+	return b.mustRefuse(ctx, fmt.Sprint(b.dir(), probeKey, "-", rand.N(quickKeys)), wrongETag)
 }
 
 // probe tries writes that must fail, and once for each prefix a write that must succeed.
@@ -96,13 +92,15 @@ func (b *Backend) probe(ctx context.Context) error {
 	return err
 }
 
-// mustRefuse writes a probe with a condition that is not met.
+// mustRefuse writes a probe with a condition that is not met. The first write may succeed if the object is missing: a
+// lifecycle rule may just have deleted it, and some stores create an object despite If-Match. It then exists for the second.
 func (b *Backend) mustRefuse(ctx context.Context, key, etag string) error {
-	a, err := b.send(ctx, request{method: http.MethodPut, key: key, replaces: etag})
-	if err == nil && !a.refused {
-		return b.refuse(backend.ErrUnsupported, "this store ignores the conditions If-Match and If-None-Match, so it cannot keep locks")
+	for range 2 {
+		if a, err := b.send(ctx, request{method: http.MethodPut, key: key, replaces: etag}); err != nil || a.refused {
+			return err
+		}
 	}
-	return err
+	return b.refuse(backend.ErrUnsupported, "this store ignores the conditions If-Match and If-None-Match, so it cannot keep locks")
 }
 
 // write sends a conditional PUT or DELETE, and reports whether it succeeded. It returns the object as it is then.

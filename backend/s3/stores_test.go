@@ -63,6 +63,10 @@ func (s *quirkyStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case r.Method == http.MethodGet:
 		w.Header().Set("ETag", etag)
 		fmt.Fprint(w, old)
+		if s.quirk == "deletes "+key+" after a read" {
+			s.quirk = ""
+			delete(s.objects, key)
+		}
 	case !met && s.quirk != "ignores "+condition:
 		fail(http.StatusPreconditionFailed, "PreconditionFailed")
 	case r.Method == http.MethodDelete:
@@ -118,6 +122,8 @@ func TestQuirks(t *testing.T) {
 		{"bare ETags", copied, nil},
 		{"times out once", nil, nil},
 		{"demands headers", nil, nil},
+		{"deletes x/" + probeKey + " after a read", copied[2:], nil},
+		{"deletes x/" + probeKey + " after a read", []string{probeKey, "unfinished"}, nil},
 		{"ignores PUT If-Match", nil, backend.ErrUnsupported},
 		{"ignores PUT If-Match", copied, backend.ErrUnsupported},
 		{"ignores PUT If-None-Match", copied[2:], backend.ErrUnsupported},
