@@ -306,11 +306,11 @@ func (h *history) claim(queueTTL time.Duration) {
 	if h.over {
 		return
 	}
-	held := slices.IndexFunc(h.rec.Holders, func(o record.Holder) bool { return o.Token == token })
+	held := h.holder(token) != nil
 	queued := slices.ContainsFunc(h.rec.Queue, func(w record.Waiter) bool { return w.Token == token })
 	c := record.Claim{Token: token, Mode: m, Owner: h.owner(token), TTL: ttl, Leased: true, Seed: micros, QueueTTL: queueTTL}
 	got, err := h.push().Take(&h.rec, now, c)
-	if held >= 0 && err == nil { // asked again, which is a renewal too
+	if held && err == nil { // asked again, which is a renewal too
 		got, err = h.renewModel(now, token, ttl)
 	}
 	busy := (*backend.BusyError)(nil)
@@ -354,11 +354,26 @@ func (h *history) withoutQueue(change func(*record.Record) error) error {
 	return err
 }
 
+// holder returns the holder with this token in the model, or nil.
+func (h *history) holder(token string) *record.Holder {
+	if i := slices.IndexFunc(h.rec.Holders, func(o record.Holder) bool { return o.Token == token }); i >= 0 {
+		return &h.rec.Holders[i]
+	}
+	return nil
+}
+
 func (h *history) renew() {
 	token, ttl := h.token(), h.ms(60, 400)
+	if o := h.holder(token); o != nil && h.random.IntN(2) == 0 {
+		ttl = o.TTL
+	}
 	r, now, _ := h.call(renewScript, token, token, h.name, ttl.Milliseconds())
 	if h.over {
 		return
+	}
+	// With an unchanged TTL, the script cuts the lease of an exclusive run to it, in case the clock was set back.
+	if o := h.holder(token); o != nil && o.TTL == ttl && !o.Revoked && o.Mode.Kind == backend.Exclusive && o.Owner.Kind == backend.Run {
+		o.Expires = now.Add(ttl)
 	}
 	got, err := h.renewModel(now, token, ttl)
 	if err != nil {
@@ -376,8 +391,8 @@ func (h *history) release() {
 		ran = &backend.Result{Took: h.ms(1, 1000), ExitCode: h.random.IntN(3)}
 	}
 	var fence uint64
-	if i := slices.IndexFunc(h.rec.Holders, func(o record.Holder) bool { return o.Token == token }); i >= 0 {
-		fence = h.rec.Holders[i].Fence
+	if o := h.holder(token); o != nil {
+		fence = o.Fence
 	}
 	r, now, micros := h.call(releaseScript, token, token, runText(fence, h.owner(token).Host, ran))
 	if h.over {
