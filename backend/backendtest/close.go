@@ -8,10 +8,16 @@ import (
 
 func closeEndsWaits(t *testing.T, e *env) {
 	holder := e.acquire(t, Request("a", Exclusive))
+	other, waiters := "a", 2
+	if e.SlowTogether {
+		other, waiters = "b", 1
+		e.acquire(t, Request(other, Exclusive))
+	}
 	b := e.Dial(e.namespace)
 	first := Wait(t, b, Request("a", Exclusive))
-	second := Wait(t, b, Request("a", Exclusive))
-	e.inQueue(t, "a", 2)
+	second := Wait(t, b, Request(other, Exclusive))
+	e.inQueue(t, "a", waiters)
+	e.inQueue(t, other, waiters)
 	if err := b.Close(); err != nil {
 		t.Errorf("close: %v", err)
 	}
@@ -23,6 +29,7 @@ func closeEndsWaits(t *testing.T, e *env) {
 		}
 	}
 	e.inQueue(t, "a", 0)
+	e.inQueue(t, other, 0)
 	MustRelease(t, holder)
 	e.acquire(t, Request("a", Exclusive))
 }

@@ -36,6 +36,10 @@ type Service struct {
 	// higher format version had written it.
 	Newer func(name string)
 
+	// SlowTogether is set if the service delays simultaneous changes of one lock for longer than a waiter tries to
+	// leave its queue.
+	SlowTogether bool
+
 	// Bubble runs a test in virtual time, as synctest.Test does. It is nil if the service needs sockets or files.
 	Bubble func(*testing.T, func(*testing.T))
 }

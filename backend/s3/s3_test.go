@@ -32,7 +32,7 @@ func TestConformance(t *testing.T) {
 		n++
 		opts := options(t, server.URL(fmt.Sprint("test/", n)))
 		admin := open(t, server.URL(opts.Prefix+"/dlock"))
-		return backendtest.Service{Dial: func(namespace string) backend.Backend {
+		return backendtest.Service{SlowTogether: os.Getenv("DLOCK_TEST_S3") == "seaweedfs", Dial: func(namespace string) backend.Backend {
 			o := opts
 			o.Namespace = namespace
 			return New(o)
