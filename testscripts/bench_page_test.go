@@ -48,9 +48,9 @@ func TestBenchPage(t *testing.T) {
 		t.Errorf("%d charts, want 2\n%s", n, dom)
 	}
 	browse(t, dir, "--window-size=1000,1200", "--screenshot="+shot, "file://"+page)
-	// Only a chart that was drawn contains the colour of its bars.
-	if n := pixels(t, shot, 0x00, 0x72, 0xb2); n < 200 {
-		t.Errorf("%d pixels have the colour of the bars", n)
+	// Only a chart that was drawn contains these colours. A slow machine has few measurements, which are drawn as paler dots.
+	if bars, dots := pixels(t, shot, 0x00, 0x72, 0xb2), pixels(t, shot, 0x66, 0xaa, 0xd1); bars+dots < 200 {
+		t.Errorf("%d pixels have the colour of the bars, and %d that of the dots", bars, dots)
 	}
 }
 
@@ -64,7 +64,7 @@ func browse(t *testing.T, dir string, args ...string) string {
 	return string(out)
 }
 
-// pixels counts the pixels of one colour in a picture.
+// pixels counts the pixels of one colour in a picture, give or take the rounding of a blended one.
 func pixels(t *testing.T, path string, r, g, b uint32) (n int) {
 	t.Helper()
 	f, err := os.Open(path)
@@ -76,11 +76,12 @@ func pixels(t *testing.T, path string, r, g, b uint32) (n int) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	near := func(got, want uint32) bool { return max(got, want)-min(got, want) <= 1 }
 	bounds := picture.Bounds()
 	for y := bounds.Min.Y; y < bounds.Max.Y; y++ {
 		for x := bounds.Min.X; x < bounds.Max.X; x++ {
 			pr, pg, pb, _ := picture.At(x, y).RGBA()
-			if pr>>8 == r && pg>>8 == g && pb>>8 == b {
+			if near(pr>>8, r) && near(pg>>8, g) && near(pb>>8, b) {
 				n++
 			}
 		}
