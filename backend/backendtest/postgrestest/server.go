@@ -171,6 +171,7 @@ func (s *Server) launch() {
 	backendtest.Eventually(s.t, "the server answers", func() bool {
 		if s.Daemon == nil || ended(s.Daemon) {
 			s.Daemon = daemon.Start(s.t, s.file("log"), name, args...)
+			s.t.Cleanup(s.killIfRunning)
 		}
 		time.Sleep(10 * time.Millisecond)
 		return s.Try("SELECT 1") == nil
@@ -212,6 +213,14 @@ func (s *Server) Kill() {
 	s.Daemon.Stop() // so that it starts no more sessions
 	s.signalSessions(syscall.SIGKILL)
 	s.Daemon.Kill()
+}
+
+// killIfRunning leaves no child of the server alive. Before PostgreSQL 15, one of them would write its statistics
+// while the directory is being removed.
+func (s *Server) killIfRunning() {
+	if !ended(s.Daemon) {
+		s.Kill()
+	}
 }
 
 func (s *Server) signalSessions(signal syscall.Signal) {
