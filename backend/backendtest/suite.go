@@ -36,8 +36,8 @@ type Service struct {
 	// higher format version had written it.
 	Newer func(name string)
 
-	// SlowTogether is set if the service delays simultaneous changes of one lock for longer than a waiter tries to
-	// leave its queue.
+	// SlowTogether is set if the service delays the second of two simultaneous writes to a lock by a second or more.
+	// Two waiters then cannot leave its queue together.
 	SlowTogether bool
 
 	// Bubble runs a test in virtual time, as synctest.Test does. It is nil if the service needs sockets or files.

@@ -92,8 +92,8 @@ func (b *Backend) probe(ctx context.Context) error {
 	return err
 }
 
-// mustRefuse writes a probe with a condition that is not met. The first write may succeed if the object is missing: a
-// lifecycle rule may just have deleted it, and some stores create an object despite If-Match. It then exists for the second.
+// mustRefuse writes a probe with a condition that is not met. It tries twice, since a sound store may accept a write to a
+// missing object. A lifecycle rule may just have deleted the probe, and some stores create an object despite If-Match.
 func (b *Backend) mustRefuse(ctx context.Context, key, etag string) error {
 	for range 2 {
 		if a, err := b.send(ctx, request{method: http.MethodPut, key: key, replaces: etag}); err != nil || a.refused {
