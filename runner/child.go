@@ -40,11 +40,15 @@ func (c *child) start() error {
 		signal.Notify(make(chan os.Signal, 1), c.spec.StopSignal)
 	}
 	self, _ := proc.Get(os.Getpid())
-	outerTag := proc.SetTag(os.Getpid(), self.Tag())
-	defer proc.SetTag(os.Getpid(), outerTag)
-	err := c.prepareGuard(orders{parent: os.Getpid(), group: !c.sharesGroup, mark: c.spec.Mark, tag: self.Tag(), cleanup: carriesTag(self)})
+	err := c.prepareGuard(orders{parent: os.Getpid(), group: !c.sharesGroup, mark: c.spec.Mark, tag: self.Tag(), cleanup: true})
 	if err != nil {
 		return err
+	}
+	// Only the command may inherit this tag. The guard of an outer run finds our guard process by the outer tag.
+	outerTag := proc.SetTag(os.Getpid(), self.Tag())
+	defer proc.SetTag(os.Getpid(), outerTag)
+	if !carriesTag(self) {
+		c.guard.cancelCleanup()
 	}
 	if reached(boottime.Now(), c.deadline.kill) { // this process was stopped for too long
 		return ErrLate

@@ -80,9 +80,14 @@ func TestCleanupAfterADeathDuringTheRelease(t *testing.T) {
 
 // Only the guard of a nested run that was killed knows the tag of its command.
 func TestCleanupFollowsTheGuardOfANestedRun(t *testing.T) {
+	t.Run("its first guard", func(t *testing.T) { killOuterAndNestedRun(t, "") })
+	t.Run("a guard that was replaced before the start", func(t *testing.T) { killOuterAndNestedRun(t, "-kill-guard") })
+}
+
+func killOuterAndNestedRun(t *testing.T, nestedFlags string) {
 	self, _ := os.Executable()
 	hidden := unique("sleep 301")
-	r := newRun(t, "-cleanup", "sh", "-c", `"$RUN" mini -mark inner env -i `+hidden+`; sleep 300`)
+	r := newRun(t, "-cleanup", "sh", "-c", `"$RUN" mini -mark inner `+nestedFlags+` env -i `+hidden+`; sleep 300`)
 	r.Env = append(r.Env, "RUN="+self)
 	r.begin()
 	eventually(t, "the nested command", func() bool { return running(hidden) })

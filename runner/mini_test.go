@@ -75,6 +75,7 @@ type miniFlags struct {
 	killIn, renew, stopAfter, stopKill, stopEnd time.Duration
 	keep, log                                   string
 	crash, hang, cleanup, queue, stopOnFile     bool
+	killGuard                                   bool
 	moreLocks                                   int
 }
 
@@ -88,6 +89,7 @@ func parseMini(args []string) *miniFlags {
 	f.BoolVar(&m.crash, "crash", false, "after Wait, set a past deadline and exit without closing the guard")
 	f.BoolVar(&m.hang, "hang", false, "after Wait, hang like a release that gets no answer")
 	f.BoolVar(&m.cleanup, "cleanup", false, "ask for a cleanup process")
+	f.BoolVar(&m.killGuard, "kill-guard", false, "kill the first guard process before Start")
 	f.BoolVar(&m.queue, "queue", false, "wait for a signal before Start, like a run whose lock is busy")
 	f.BoolVar(&m.stopOnFile, "stop-on-file", false, "call Stop when the file LOG.stop exists")
 	f.IntVar(&m.moreLocks, "more-locks", 0, "keep so many other files open before the one to lock")
@@ -176,6 +178,10 @@ func mini(args []string) int {
 		if err := m.spec.Guard.SetCleanup(cleanupInput(m.log, m.spec.Mark)); err != nil {
 			return m.failed(err)
 		}
+	}
+	if m.killGuard && m.spec.Guard.Await() == nil {
+		_ = unix.Kill(m.spec.Guard.pid, unix.SIGKILL)
+		_ = unix.Waitid(unix.P_PID, m.spec.Guard.pid, new(unix.Siginfo), unix.WEXITED|unix.WNOWAIT, nil)
 	}
 	if m.queue {
 		m.spec.Signals.Await()
