@@ -86,6 +86,10 @@ func (a *app) forget(o *forgetOptions) (failure error) {
 	}
 	count := 0
 	for _, s := range list {
+		if isMisplacedURL(s) {
+			a.warnMisplacedURL(s.Name, "forget")
+			continue
+		}
 		selected, err := selection.Selects(s)
 		if selected && o.dryRun {
 			_, err = fmt.Fprintln(a.stdout, text.Safe(s.Name))

@@ -32,6 +32,8 @@ type inspectOptions struct {
 	watch    bool
 	interval duration
 	output   string
+
+	warnedOfURL bool // --watch and --check look more than once
 }
 
 // The values of --format.
@@ -165,6 +167,15 @@ func (a *app) look(ctx context.Context, o *inspectOptions, b backend.Backend) st
 	r.Path = o.path != ""
 	if len(o.names) == 0 {
 		r.Locks = slices.DeleteFunc(r.Locks, schedule.OnlyBookkeeping)
+	}
+	for i, s := range r.Locks {
+		if isMisplacedURL(s) {
+			r.Locks[i].Name = schemeOnly(s.Name)
+			if !o.quiet && !o.warnedOfURL {
+				o.warnedOfURL = true
+				a.warnMisplacedURL(s.Name, "inspect")
+			}
+		}
 	}
 	return r
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/file"
+	"github.com/dlock/dlock/backend/services"
 	"github.com/dlock/dlock/internal/text"
 )
 
@@ -85,6 +86,27 @@ func meantPath(limits backend.Limits, name string) string {
 
 func hasLockSuffix(name string) bool {
 	return slices.Contains([]string{".lock", ".lck", ".lockfile", ".pid"}, filepath.Ext(name))
+}
+
+// mayHoldSecret reports whether a lock name is the URL of a lock service with a password or options. The user has probably
+// forgotten --backend.
+func mayHoldSecret(name string) bool {
+	_, rest, _ := strings.Cut(name, "://")
+	credentials := rest[:max(strings.LastIndex(rest, "@"), 0)]
+	return (strings.Contains(credentials, ":") || strings.Contains(rest, "?")) && services.Find(name) != nil
+}
+
+// isMisplacedURL reports whether such a name belongs to no known lock.
+func isMisplacedURL(s backend.Status) bool {
+	return !s.Listed() && s.Fence == 0 && mayHoldSecret(s.Name)
+}
+
+// schemeOnly leaves out the rest of a URL, which may contain a password.
+func schemeOnly(url string) string { return backend.SchemeOf(url) + "://…" }
+
+func (a *app) warnMisplacedURL(url, subcommand string) {
+	a.ui.warn(url, "this URL was taken as a lock name")
+	a.ui.followUp("name the lock service with a flag: dlock " + subcommand + " --backend URL NAME")
 }
 
 // warnMissingName warns of "dlock run -- nice ./job", which runs ./job under the lock "nice".

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/services"
 	"github.com/dlock/dlock/internal/text"
 	"github.com/dlock/dlock/runner"
@@ -33,7 +32,7 @@ func (o *runOptions) notFound(err error) error {
 	variable, _, assigns := strings.Cut(command, "=")
 	switch nameIsProgram := !o.named && isProgram(o.name); {
 	case !o.named && services.Find(o.name) != nil:
-		e.lock = backend.SchemeOf(o.name) + "://…" // the rest may contain a password
+		e.lock = schemeOnly(o.name)
 		e.msg, e.hint = "command not found, since this URL was taken as the lock name", backendHint
 	case command == "":
 		e.msg = `"": command not found`

@@ -115,6 +115,9 @@ func (u *ui) tell(level, lock, format string, args []any) {
 func (u *ui) forPeople() bool { return !u.quiet && (u.terminal || u.verbose) }
 
 func (u *ui) print(level, lock, msg string) {
+	if mayHoldSecret(lock) {
+		lock = schemeOnly(lock)
+	}
 	if u.json {
 		u.write(jsonLine(level, lock, msg))
 		return
