@@ -53,6 +53,14 @@ func cmdUntil(ts *testscript.TestScript, neg bool, args []string) {
 	}
 }
 
+// cmdQueued waits until a lock has a number of waiters. A waiter prints its message before it joins the queue.
+func cmdQueued(ts *testscript.TestScript, neg bool, args []string) {
+	if neg || len(args) != 2 {
+		ts.Fatalf("usage: queued lock count")
+	}
+	cmdUntil(ts, false, []string{"sh", "-c", `test $(dlock inspect "$0" | grep -c ^waiter) = "$1"`, args[0], args[1]})
+}
+
 // try runs a command. It needs no process for "exists FILE" and "grep PATTERN FILE", which scripts await most.
 func try(ts *testscript.TestScript, args []string) ([]byte, error) {
 	file := ts.MkAbs(args[len(args)-1])
