@@ -96,7 +96,7 @@ func mayHoldSecret(name string) bool {
 	return (strings.Contains(credentials, ":") || strings.Contains(rest, "?")) && services.Find(name) != nil
 }
 
-// isMisplacedURL reports whether such a name belongs to no known lock.
+// isMisplacedURL reports whether a lock is unknown, and its name is a URL that may hold a secret.
 func isMisplacedURL(s backend.Status) bool {
 	return !s.Listed() && s.Fence == 0 && mayHoldSecret(s.Name)
 }
