@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode"
+
+	"github.com/dlock/dlock/internal/secret"
 )
 
 // Scheme describes the backend URLs of one scheme.
@@ -65,7 +67,7 @@ func ParseAddress(raw string, schemes []Scheme) (Address, error) {
 	case strings.Contains(path, "@") && !isFile:
 		// An unescaped "/" in a password makes the rest of the password look like a path.
 		return a, InvalidURL("unexpected @ in the path. Write a / in a password as %%2F, and an @ in the path as %%40")
-	case name != "file" && hasSecretOption(decoded):
+	case name != "file" && secret.InOption(decoded):
 		return a, misplacedOption()
 	}
 	a.Path = decoded
@@ -101,7 +103,7 @@ func (a *Address) readHosts(authority string, s Scheme) error {
 		user, password, _ := strings.Cut(entry[:max(at, 0)], ":")
 		login := Login{decodeCredential(user), decodeCredential(password)}
 		afterPort := password[strings.IndexAny(password+"&", "&;, "):] // in HOST:PORT,password=A@B
-		if hasSecretOption(user) || hasSecretOption(afterPort) || hasSecretOption(entry[at+1:]) {
+		if secret.InOption(user) || secret.InOption(afterPort) || secret.InOption(entry[at+1:]) {
 			return misplacedOption()
 		}
 		if a.Login == (Login{}) {

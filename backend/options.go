@@ -4,6 +4,8 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+
+	"github.com/dlock/dlock/internal/secret"
 )
 
 // urlOptions reads the options after the "?". Each must be ignored, or be known and be given once, with a value.
@@ -13,11 +15,11 @@ func urlOptions(query string, known, ignored []string) (map[string]string, error
 	afterSecret := false
 	for pair := range strings.FieldsFuncSeq(query, func(r rune) bool { return r == '&' }) {
 		name, value, ok := decodeOption(pair)
-		secret := hasSecretOption(name + "=")
+		isSecret := secret.InOption(name + "=")
 		switch {
 		case !ok:
 			return nil, InvalidURL("cannot read the options after the ?. Write %% as %%25, and ; as %%3B")
-		case !secret && hasSecretOption(value):
+		case !isSecret && secret.InOption(value):
 			return nil, misplacedOption()
 		case slices.Contains(known, name) && options[name] == "" && value != "":
 			options[name] = value
@@ -33,7 +35,7 @@ func urlOptions(query string, known, ignored []string) (map[string]string, error
 		default:
 			return nil, InvalidURL("unknown option ?%s. Known options: %s", name, strings.Join(known, " "))
 		}
-		afterSecret = afterSecret || secret
+		afterSecret = afterSecret || isSecret
 	}
 	return options, nil
 }
@@ -67,13 +69,6 @@ func beforeOptions(text string) string {
 		}
 	}
 	return text
-}
-
-// hasSecretOption reports whether text contains an option such as "password=…".
-func hasSecretOption(text string) bool {
-	text = strings.ToLower(text)
-	return slices.ContainsFunc([]string{"password=", "passwd=", "pass=", "pwd=", "secret=", "token=", "auth=", "access_key="},
-		func(option string) bool { return strings.Contains(text, option) })
 }
 
 // misplacedOption returns the error for a secret in a part of the URL that messages would show.

@@ -101,7 +101,7 @@ func (a *app) forget(o *forgetOptions) (failure error) {
 		switch {
 		case err != nil:
 			failure = &exitError{code: a.exitCode(a.notForgotten(s.Name, err))}
-		case selected && !s.Listed() && s.Fence == 0:
+		case selected && status.IsUnknown(s):
 			a.ui.announce(s.Name, "unknown name, so there is nothing to forget. To see all locks: %s", a.settings.next("inspect"))
 		case selected:
 			count++

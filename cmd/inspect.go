@@ -168,16 +168,22 @@ func (a *app) look(ctx context.Context, o *inspectOptions, b backend.Backend) st
 	if len(o.names) == 0 {
 		r.Locks = slices.DeleteFunc(r.Locks, schedule.OnlyBookkeeping)
 	}
-	for i, s := range r.Locks {
-		if isMisplacedURL(s) {
-			r.Locks[i].Name = schemeOnly(s.Name)
-			if !o.quiet && !o.warnedOfURL {
-				o.warnedOfURL = true
-				a.warnMisplacedURL(s.Name, "inspect")
-			}
+	a.hideMisplacedURLs(o, r.Locks)
+	return r
+}
+
+// hideMisplacedURLs shortens such names in list, and warns of the first one.
+func (a *app) hideMisplacedURLs(o *inspectOptions, list []backend.Status) {
+	for i, s := range list {
+		if !isMisplacedURL(s) {
+			continue
+		}
+		list[i].Name = schemeOnly(s.Name)
+		if !o.quiet && !o.warnedOfURL {
+			o.warnedOfURL = true
+			a.warnMisplacedURL(s.Name, "inspect")
 		}
 	}
-	return r
 }
 
 // openInspected opens the lock service. With --path, it makes that path the only name.

@@ -10,6 +10,8 @@ import (
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/file"
 	"github.com/dlock/dlock/backend/services"
+	"github.com/dlock/dlock/internal/secret"
+	"github.com/dlock/dlock/internal/show/status"
 	"github.com/dlock/dlock/internal/text"
 )
 
@@ -88,17 +90,10 @@ func hasLockSuffix(name string) bool {
 	return slices.Contains([]string{".lock", ".lck", ".lockfile", ".pid"}, filepath.Ext(name))
 }
 
-// mayHoldSecret reports whether a lock name is the URL of a lock service with a password or options. The user has probably
-// forgotten --backend.
-func mayHoldSecret(name string) bool {
-	_, rest, _ := strings.Cut(name, "://")
-	credentials := rest[:max(strings.LastIndex(rest, "@"), 0)]
-	return (strings.Contains(credentials, ":") || strings.Contains(rest, "?")) && services.Find(name) != nil
-}
-
-// isMisplacedURL reports whether a lock is unknown, and its name is a URL that may hold a secret.
+// isMisplacedURL reports whether a lock is unknown, and its name is the URL of a lock service with a secret. The user has
+// probably forgotten --backend.
 func isMisplacedURL(s backend.Status) bool {
-	return !s.Listed() && s.Fence == 0 && mayHoldSecret(s.Name)
+	return status.IsUnknown(s) && secret.InURL(s.Name) && services.Find(s.Name) != nil
 }
 
 // schemeOnly leaves out the rest of a URL, which may contain a password.

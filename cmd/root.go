@@ -54,6 +54,7 @@ func newApp(stdin io.Reader, stdout, stderr io.Writer) *app {
 }
 
 func (a *app) main(args []string) (code int) {
+	a.ui.args = args
 	defer a.ui.flush()
 	defer func() {
 		if r := recover(); r != nil {

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dlock/dlock/internal/secret"
 	"github.com/dlock/dlock/internal/text"
 )
 
@@ -23,6 +24,7 @@ type ui struct {
 	quiet    bool
 	verbose  bool
 	json     bool
+	args     []string // messages may quote them, but not the secrets in their URLs
 
 	mu      sync.Mutex
 	await   func()        // see printAfter; may be nil
@@ -115,9 +117,7 @@ func (u *ui) tell(level, lock, format string, args []any) {
 func (u *ui) forPeople() bool { return !u.quiet && (u.terminal || u.verbose) }
 
 func (u *ui) print(level, lock, msg string) {
-	if mayHoldSecret(lock) {
-		lock = schemeOnly(lock)
-	}
+	lock, msg = secret.Hide(lock, lock), secret.Hide(msg, u.args...)
 	if u.json {
 		u.write(jsonLine(level, lock, msg))
 		return

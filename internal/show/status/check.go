@@ -16,12 +16,13 @@ type Finding struct{ Lock, Text string }
 // unknownName is said of a lock of which the service stores nothing.
 const unknownName = "unknown name: this lock service has no record of it. Check the name, the namespace and the service"
 
-func isUnknown(s backend.Status) bool { return !s.Listed() && s.Fence == 0 && len(s.Problems) == 0 }
+// IsUnknown reports whether the lock service stores nothing about a lock.
+func IsUnknown(s backend.Status) bool { return !s.Listed() && s.Fence == 0 && len(s.Problems) == 0 }
 
 // Check returns the periodic jobs that have failed, crashed or missed a period, the problems, and the unknown names.
 func (r Report) Check() (found []Finding) {
 	for _, s := range r.Locks {
-		if isUnknown(s) {
+		if IsUnknown(s) {
 			found = append(found, Finding{s.Name, unknownName})
 		}
 		for _, job := range periodicJobs(s) {

@@ -57,7 +57,7 @@ func (r Report) details(s backend.Status) (d details) {
 	d.add("name", s.Name)
 	d.add("lock service", DescribeService(r.Service))
 	d.addStyled("state", stateOf(s), stateStyle(stateOf(s)))
-	if isUnknown(s) && !r.Path {
+	if IsUnknown(s) && !r.Path {
 		d.addStyled("note", unknownName, terminal.Yellow)
 	}
 	if s.Fence != 0 {

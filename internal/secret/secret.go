@@ -1,0 +1,40 @@
+// Package secret recognizes the passwords and tokens in URLs, and keeps them out of messages.
+package secret
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// InOption reports whether text contains an option such as "password=…".
+func InOption(text string) bool {
+	text = strings.ToLower(text)
+	return slices.ContainsFunc([]string{"password=", "passwd=", "pass=", "pwd=", "secret=", "token=", "auth=", "access_key="},
+		func(option string) bool { return strings.Contains(text, option) })
+}
+
+// InURL reports whether word ends in a URL with a password or a secret option. The URL need not be valid.
+func InURL(word string) bool {
+	_, rest, _ := strings.Cut(word, "://")
+	credentials := rest[:max(strings.LastIndex(rest, "@"), 0)]
+	return strings.Contains(credentials, ":") || InOption(rest)
+}
+
+// Hide shortens each URL that has a secret to its scheme, where message quotes it from one of the words.
+func Hide(message string, words ...string) string {
+	var spellings []string
+	for _, word := range words {
+		if InURL(word) {
+			url := word[strings.Index(word, "://"):]
+			quoted := strconv.Quote(url)
+			spellings = append(spellings, url, quoted[1:len(quoted)-1], strings.ReplaceAll(url, "'", `'\''`))
+		}
+	}
+	// The longest come first, since one URL may be the beginning of another.
+	slices.SortFunc(spellings, func(a, b string) int { return len(b) - len(a) })
+	for _, spelling := range spellings {
+		message = strings.ReplaceAll(message, spelling, "://…")
+	}
+	return message
+}
