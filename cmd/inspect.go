@@ -172,7 +172,7 @@ func (a *app) look(ctx context.Context, o *inspectOptions, b backend.Backend) st
 	return r
 }
 
-// hideMisplacedURLs shortens such names in list, and warns of the first one.
+// hideMisplacedURLs shortens each name in list that is a misplaced URL. It warns only once.
 func (a *app) hideMisplacedURLs(o *inspectOptions, list []backend.Status) {
 	for i, s := range list {
 		if !isMisplacedURL(s) {

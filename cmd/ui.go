@@ -24,7 +24,7 @@ type ui struct {
 	quiet    bool
 	verbose  bool
 	json     bool
-	args     []string // messages may quote them, but not the secrets in their URLs
+	args     []string // the command line, to hide its secrets in messages
 
 	mu      sync.Mutex
 	await   func()        // see printAfter; may be nil

@@ -21,7 +21,8 @@ func InURL(word string) bool {
 	return strings.Contains(credentials, ":") || InOption(rest)
 }
 
-// Hide shortens each URL that has a secret to its scheme, where message quotes it from one of the words.
+// Hide finds the URLs with a secret in words, and shortens them in message to "SCHEME://…". The message may show a URL as it
+// is, or quoted for Go or for a shell.
 func Hide(message string, words ...string) string {
 	var spellings []string
 	for _, word := range words {
