@@ -1,7 +1,6 @@
 package testscripts
 
 import (
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -10,7 +9,6 @@ import (
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/etcdtest"
 	"github.com/dlock/dlock/backend/backendtest/redistest"
-	"github.com/dlock/dlock/internal/show/status"
 )
 
 func TestSkipOnTerminal(t *testing.T) {
@@ -32,13 +30,14 @@ func TestHolderWithoutRenewals(t *testing.T) {
 			b, req := open(t, url), backendtest.Request("dead", backendtest.Exclusive)
 			req.TTL, req.Owner = 16*time.Second, backend.Owner{Kind: backend.Run, Host: "web1", PID: 1}
 			backendtest.MustAcquire(t, b, req)
-			check := func() []status.Finding { return status.Look(t.Context(), b.Inspect, b.Limits(), "").Check() }
-			if found := check(); len(found) > 0 {
-				t.Errorf("a new holder: %v", found)
+			check := func() string {
+				out, _ := dlock(t.TempDir(), url, "inspect", "--check", "dead").CombinedOutput() // a finding is an error
+				return string(out)
 			}
-			if !backendtest.Poll(req.TTL, func() bool {
-				return slices.ContainsFunc(check(), func(f status.Finding) bool { return strings.Contains(f.Text, "has not renewed") })
-			}) {
+			if found := check(); found != "" {
+				t.Errorf("a new holder: %s", found)
+			}
+			if !backendtest.Poll(req.TTL, func() bool { return strings.Contains(check(), "has not renewed") }) {
 				t.Error("the holder was never marked")
 			}
 		})
