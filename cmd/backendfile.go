@@ -9,7 +9,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/dlock/dlock/internal/job/interrupt"
+	"github.com/dlock/dlock/cmd/internal/job/interrupt"
 	"github.com/dlock/dlock/internal/limited"
 )
 

@@ -19,7 +19,7 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/bench"
-	"github.com/dlock/dlock/internal/show/terminal"
+	"github.com/dlock/dlock/cmd/internal/show/terminal"
 	"github.com/dlock/dlock/internal/text"
 )
 

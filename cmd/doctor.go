@@ -13,10 +13,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/internal/job/interrupt"
+	"github.com/dlock/dlock/cmd/internal/job/interrupt"
+	"github.com/dlock/dlock/cmd/internal/show/doctor"
+	"github.com/dlock/dlock/cmd/internal/show/terminal"
 	"github.com/dlock/dlock/internal/locks"
-	"github.com/dlock/dlock/internal/show/doctor"
-	"github.com/dlock/dlock/internal/show/terminal"
 )
 
 // doctorOptions are the flags of dlock doctor.

@@ -9,10 +9,10 @@ import (
 	"syscall"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/cmd/internal/job/interrupt"
+	"github.com/dlock/dlock/cmd/internal/job/session"
+	"github.com/dlock/dlock/cmd/internal/show/status"
 	"github.com/dlock/dlock/internal/held"
-	"github.com/dlock/dlock/internal/job/interrupt"
-	"github.com/dlock/dlock/internal/job/session"
-	"github.com/dlock/dlock/internal/show/status"
 	"github.com/dlock/dlock/internal/text"
 	"github.com/dlock/dlock/runner"
 )

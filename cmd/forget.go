@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/cmd/internal/show/status"
 	"github.com/dlock/dlock/internal/locks"
-	"github.com/dlock/dlock/internal/show/status"
 	"github.com/dlock/dlock/internal/text"
 )
 

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/internal/job/crash"
+	"github.com/dlock/dlock/cmd/internal/job/crash"
 	"github.com/dlock/dlock/internal/locks"
 	"github.com/dlock/dlock/runner"
 )

@@ -14,10 +14,10 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/file"
+	"github.com/dlock/dlock/cmd/internal/show/status"
+	"github.com/dlock/dlock/cmd/internal/show/terminal"
 	"github.com/dlock/dlock/internal/atomicfile"
 	"github.com/dlock/dlock/internal/locks/schedule"
-	"github.com/dlock/dlock/internal/show/status"
-	"github.com/dlock/dlock/internal/show/terminal"
 	"github.com/dlock/dlock/internal/text"
 )
 

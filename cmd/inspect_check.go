@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dlock/dlock/internal/show/status"
-	"github.com/dlock/dlock/internal/show/terminal"
+	"github.com/dlock/dlock/cmd/internal/show/status"
+	"github.com/dlock/dlock/cmd/internal/show/terminal"
 )
 
 // secondLook is the pause before dlock inspect --check confirms its findings. A service does not read a lock and its

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/internal/job/interrupt"
-	"github.com/dlock/dlock/internal/show/status"
-	"github.com/dlock/dlock/internal/show/terminal"
+	"github.com/dlock/dlock/cmd/internal/job/interrupt"
+	"github.com/dlock/dlock/cmd/internal/show/status"
+	"github.com/dlock/dlock/cmd/internal/show/terminal"
 )
 
 // watcher implements dlock inspect --watch.

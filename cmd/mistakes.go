@@ -10,8 +10,8 @@ import (
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/file"
 	"github.com/dlock/dlock/backend/services"
+	"github.com/dlock/dlock/cmd/internal/show/status"
 	"github.com/dlock/dlock/internal/secret"
-	"github.com/dlock/dlock/internal/show/status"
 	"github.com/dlock/dlock/internal/text"
 )
 

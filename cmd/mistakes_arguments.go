@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/dlock/dlock/internal/job/background"
+	"github.com/dlock/dlock/cmd/internal/job/background"
 )
 
 // warnMisread warns of arguments that are valid, but probably mean something else than the user thinks. line is the whole

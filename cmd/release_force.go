@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/cmd/internal/show/status"
+	"github.com/dlock/dlock/cmd/internal/show/terminal"
 	"github.com/dlock/dlock/internal/locks"
 	"github.com/dlock/dlock/internal/locks/owner"
-	"github.com/dlock/dlock/internal/show/status"
-	"github.com/dlock/dlock/internal/show/terminal"
 	"github.com/dlock/dlock/internal/text"
 )
 

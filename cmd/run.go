@@ -10,9 +10,9 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/file"
-	"github.com/dlock/dlock/internal/job/session"
+	"github.com/dlock/dlock/cmd/internal/job/session"
+	"github.com/dlock/dlock/cmd/internal/show/status"
 	"github.com/dlock/dlock/internal/locks"
-	"github.com/dlock/dlock/internal/show/status"
 	"github.com/dlock/dlock/runner"
 )
 

@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/cmd/internal/show/status"
 	"github.com/dlock/dlock/internal/locks"
 	"github.com/dlock/dlock/internal/locks/keeper"
-	"github.com/dlock/dlock/internal/show/status"
 )
 
 // tokenSource is a token from the command line or from --token-file. It is never read from the environment, so that a

@@ -12,8 +12,8 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/cmd/internal/job/interrupt"
 	"github.com/dlock/dlock/internal/atomicfile"
-	"github.com/dlock/dlock/internal/job/interrupt"
 	"github.com/dlock/dlock/internal/limited"
 	"github.com/dlock/dlock/internal/locks"
 	"github.com/dlock/dlock/internal/text"

@@ -33,7 +33,7 @@ func TestReferenceIsComplete(t *testing.T) {
 		want("variable", name, page)
 	}
 	page += readText(t, "docs/monitoring.md") // the reference links to its tables
-	printed := []string{"cmd", "bench", "internal/show", "internal/job/session", "backend/check.go"}
+	printed := []string{"cmd", "bench", "cmd/internal/show", "cmd/internal/job/session", "backend/check.go"}
 	for name := range inSource(t, `json:"(\w+)`, printed...) {
 		want("JSON field", name, page)
 	}

@@ -24,8 +24,8 @@ const module = "github.com/dlock/dlock"
 var layers = [][]string{
 	{"."},
 	{"cmd", "lock", "bench"},
-	{"internal/show"},
-	{"internal/job"},
+	{"cmd/internal/show"},
+	{"cmd/internal/job"},
 	{"internal/locks"},
 	{"backend/services"},
 	{"backend/*"}, // one package for each service

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/cmd/internal/job/interrupt"
 	"github.com/dlock/dlock/internal/boottime"
-	"github.com/dlock/dlock/internal/job/interrupt"
 )
 
 // recordGrace is how long the record of a periodic job may take after a signal.

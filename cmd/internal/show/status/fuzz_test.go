@@ -12,7 +12,7 @@ import (
 	"unicode"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/internal/show/terminal"
+	"github.com/dlock/dlock/cmd/internal/show/terminal"
 	"github.com/dlock/dlock/internal/text"
 )
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/internal/show/terminal"
+	"github.com/dlock/dlock/cmd/internal/show/terminal"
 )
 
 func TestDetailsWrapBetweenWords(t *testing.T) {

@@ -5,8 +5,8 @@ import (
 	"io"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/internal/show/status"
-	"github.com/dlock/dlock/internal/show/terminal"
+	"github.com/dlock/dlock/cmd/internal/show/status"
+	"github.com/dlock/dlock/cmd/internal/show/terminal"
 	"github.com/dlock/dlock/internal/text"
 )
 

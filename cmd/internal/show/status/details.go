@@ -7,8 +7,8 @@ import (
 	"io"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/cmd/internal/show/terminal"
 	"github.com/dlock/dlock/internal/locks/schedule"
-	"github.com/dlock/dlock/internal/show/terminal"
 	"github.com/dlock/dlock/internal/text"
 )
 

@@ -6,7 +6,7 @@ import (
 	"io"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/internal/show/terminal"
+	"github.com/dlock/dlock/cmd/internal/show/terminal"
 	"github.com/dlock/dlock/internal/text"
 )
 

@@ -12,9 +12,9 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/cmd/internal/job/interrupt"
 	"github.com/dlock/dlock/internal/boottime"
 	"github.com/dlock/dlock/internal/held"
-	"github.com/dlock/dlock/internal/job/interrupt"
 	"github.com/dlock/dlock/internal/locks"
 	"github.com/dlock/dlock/internal/locks/schedule"
 	"github.com/dlock/dlock/internal/proc"

@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/internal/job/session"
+	"github.com/dlock/dlock/cmd/internal/job/session"
+	"github.com/dlock/dlock/cmd/internal/show/terminal"
 	"github.com/dlock/dlock/internal/locks/schedule"
-	"github.com/dlock/dlock/internal/show/terminal"
 	"github.com/dlock/dlock/internal/text"
 )
 
