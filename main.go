@@ -10,7 +10,7 @@
 
 package main
 
-//go:generate go run ./internal/tools/generate
+//go:generate go run ./tools/generate
 
 import (
 	"os"

@@ -18,7 +18,7 @@ func TestReferenceIsComplete(t *testing.T) {
 	page := readText(t, referencePage)
 	want := func(kind, name, page string) {
 		if !regexp.MustCompile("[`.]" + regexp.QuoteMeta(name) + "[` .:[]").MatchString(page) {
-			t.Errorf("%s lacks the %s %s; edit internal/tools/generate/reference.tmpl, and run: go generate", referencePage, kind, name)
+			t.Errorf("%s lacks the %s %s; edit tools/generate/reference.tmpl, and run: go generate", referencePage, kind, name)
 		}
 	}
 	root := cmd.Root()

@@ -1,5 +1,5 @@
 // The tools that check dlock are kept out of the product's own go.mod.
-module github.com/dlock/dlock/tools
+module github.com/dlock/dlock/tools/lint
 
 go 1.26.0
 

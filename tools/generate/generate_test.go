@@ -12,7 +12,7 @@ import (
 	"github.com/dlock/dlock/cmd"
 )
 
-const top = "../../.."
+const top = "../.."
 
 func TestCheckedInFilesAreCurrent(t *testing.T) {
 	all, err := files()
