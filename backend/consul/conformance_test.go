@@ -11,7 +11,7 @@ import (
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/consultest"
 	"github.com/dlock/dlock/backend/consul"
-	"github.com/dlock/dlock/backend/internal/fullrun"
+	"github.com/dlock/dlock/backend/internal/testhelp/fullrun"
 )
 
 // open opens the service of a URL.

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/dlock/dlock/backend/backendtest/consultest"
-	"github.com/dlock/dlock/backend/internal/crowdtest"
+	"github.com/dlock/dlock/backend/internal/testhelp/crowdtest"
 )
 
 func TestCrowdLeavesConnections(t *testing.T) {

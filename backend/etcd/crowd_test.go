@@ -8,7 +8,7 @@ import (
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/etcdtest"
 	"github.com/dlock/dlock/backend/backendtest/relay"
-	"github.com/dlock/dlock/backend/internal/crowdtest"
+	"github.com/dlock/dlock/backend/internal/testhelp/crowdtest"
 )
 
 func TestCrowd(t *testing.T) {

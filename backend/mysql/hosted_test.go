@@ -12,7 +12,7 @@ import (
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/mysqltest"
 	"github.com/dlock/dlock/backend/backendtest/relay"
-	"github.com/dlock/dlock/backend/internal/replicatest"
+	"github.com/dlock/dlock/backend/internal/testhelp/replicatest"
 )
 
 func TestLoginNameIsTheDefaultUser(t *testing.T) {

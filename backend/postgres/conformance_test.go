@@ -13,7 +13,7 @@ import (
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/postgrestest"
 	"github.com/dlock/dlock/backend/file"
-	"github.com/dlock/dlock/backend/internal/fullrun"
+	"github.com/dlock/dlock/backend/internal/testhelp/fullrun"
 )
 
 // open opens the service of a URL.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/internal/fullrun"
+	"github.com/dlock/dlock/backend/internal/testhelp/fullrun"
 )
 
 // These tests visit every state that three clients can reach, each with its own mode and short leases.

@@ -8,7 +8,7 @@ import (
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/redistest"
-	"github.com/dlock/dlock/backend/internal/fullrun"
+	"github.com/dlock/dlock/backend/internal/testhelp/fullrun"
 )
 
 // servers are independent servers that form one lock service.

@@ -12,7 +12,7 @@ import (
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/relay"
 	"github.com/dlock/dlock/backend/backendtest/zktest"
-	"github.com/dlock/dlock/backend/internal/crowdtest"
+	"github.com/dlock/dlock/backend/internal/testhelp/crowdtest"
 )
 
 func TestSharedSessions(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/backendtest/torture"
-	"github.com/dlock/dlock/backend/internal/fullrun"
+	"github.com/dlock/dlock/backend/internal/testhelp/fullrun"
 	"github.com/dlock/dlock/internal/boottime"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/redistest"
 	"github.com/dlock/dlock/backend/backendtest/torture"
-	"github.com/dlock/dlock/backend/internal/replicatest"
+	"github.com/dlock/dlock/backend/internal/testhelp/replicatest"
 )
 
 // site is a lock service behind an endpoint.

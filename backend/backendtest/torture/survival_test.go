@@ -17,7 +17,7 @@ import (
 	"github.com/dlock/dlock/backend/backendtest/etcdtest"
 	"github.com/dlock/dlock/backend/backendtest/relay"
 	"github.com/dlock/dlock/backend/backendtest/tairtest"
-	"github.com/dlock/dlock/backend/internal/replicatest"
+	"github.com/dlock/dlock/backend/internal/testhelp/replicatest"
 )
 
 const (

@@ -21,7 +21,7 @@ import (
 	"github.com/dlock/dlock/backend/backendtest/relay"
 	"github.com/dlock/dlock/backend/backendtest/torture"
 	"github.com/dlock/dlock/backend/file"
-	"github.com/dlock/dlock/backend/internal/fullrun"
+	"github.com/dlock/dlock/backend/internal/testhelp/fullrun"
 
 	"github.com/dlock/dlock/cmd"
 )
