@@ -41,7 +41,7 @@ func newOrder(b backend.Backend, req backend.Request) *order {
 	return &order{b: b, req: req, look: newLooker(b, req), turn: schedule.NewTurn(b, req.Name), noQueue: b.Limits().Unordered}
 }
 
-// competes reports whether a run has --replace or --supersede. 48bc313 sets only Replaces.
+// competes reports whether a run has --replace or --supersede. 0.3.0 sets only Replaces.
 func competes(o backend.Owner) bool { return o.Ordered || o.Replaces }
 
 // enter takes the turn, if admit accepts the state of the lock. It outlasts the same outages as the request for the lock.

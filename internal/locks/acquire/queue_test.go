@@ -63,7 +63,7 @@ func (r *revocations) Revoke(_ context.Context, _, token string, _ bool) (backen
 	return backend.Holder{}, nil
 }
 
-// Runs of 48bc313 take no turn in the record.
+// Runs of 0.3.0 take no turn in the record.
 func TestNewestReplaceWinsByQueue(t *testing.T) {
 	now := time.Now()
 	self, rival, plain := remote(1, true), remote(2, true), remote(3, false)

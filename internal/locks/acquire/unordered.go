@@ -13,7 +13,7 @@ import (
 	"github.com/dlock/dlock/internal/locks/owner"
 )
 
-// This file orders runs with --replace that take no turn in the record: those of 48bc313, and those that may not write it.
+// This file orders runs with --replace that take no turn in the record: those of 0.3.0, and those that may not write it.
 // The queue decides which is newer. A service without a queue shows only the holder, whose token then contains the time
 // at which it asked.
 

@@ -180,7 +180,7 @@ func TestRefusalWarnsAfterLostAnswer(t *testing.T) {
 	})
 }
 
-// TestFullRecord: 48bc313 cannot trim the notes. So they stay small, and give way to starts and steps.
+// TestFullRecord: 0.3.0 cannot trim the notes. So they stay small, and give way to starts and steps.
 func TestFullRecord(t *testing.T) {
 	s, most := &service{host: strings.Repeat("é", 20) + ".example.org"}, 0
 	for jobs := 1; ; jobs++ {

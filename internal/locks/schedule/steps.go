@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	mostSteps = 16              // in the list. 48bc313 drops all further entries
+	mostSteps = 16              // in the list. 0.3.0 drops all further entries
 	stepLimit = 5 * time.Second // for a change, unless other steps are in its way
 )
 
