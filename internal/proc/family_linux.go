@@ -112,7 +112,18 @@ func exists(pid int) bool { return pid > 0 && unix.Kill(pid, 0) != unix.ESRCH }
 func Children(thread int) ([]int, error) {
 	// After a look into /proc/self/task/THREAD, the kernel needs up to 5 ms more to remove this process.
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/task/%[1]d/children", thread))
-	return numbers(strings.Fields(string(text))), err
+	return parseChildren(string(text)), err
+}
+
+// parseChildren returns the processes in a list of children. gVisor also lists the threads of each child there.
+func parseChildren(text string) []int {
+	return slices.DeleteFunc(numbers(strings.Fields(text)), isThread)
+}
+
+// isThread reports whether id names a thread other than the first one of its process. It is false for a process that has
+// ended, since Family takes such an entry as the sign that orphans may have moved.
+func isThread(id int) bool {
+	return unix.Tgkill(id, id, 0) == unix.ESRCH && exists(id)
 }
 
 // InGroup returns the visible members of a process group. It reads no file of any process, and so is much faster than List.

@@ -60,3 +60,20 @@ func TestInGroup(t *testing.T) {
 func sameNumbers(a, b []int) bool {
 	return slices.Equal(slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b)))
 }
+
+// In gVisor's list of children, each child appears with all its threads.
+func TestThreadsAreNotChildren(t *testing.T) {
+	threads, err := numbersIn("/proc/self/task")
+	if err != nil || len(threads) < 2 {
+		t.Fatalf("threads %v, %v; want several", threads, err)
+	}
+	shell, _ := startShell(t)
+	const ended = 1 << 22 // above each PID
+	var list []byte
+	for _, id := range append(threads, shell, ended) {
+		list = fmt.Appendf(list, "%d ", id)
+	}
+	if got, want := parseChildren(string(list)), []int{os.Getpid(), shell, ended}; !slices.Equal(got, want) {
+		t.Errorf("the list %q has the children %v; want %v", list, got, want)
+	}
+}
