@@ -30,6 +30,9 @@ VERSION = $(shell ./tools/version)
 # As it is released. Only the race detector needs C.
 export CGO_ENABLED = 0
 
+# Tests that need more than Go run too, and fail if a server is missing.
+export DLOCK_INTEGRATION = 1
+
 # With the same flags, tests and builds share their compiled packages.
 export GOFLAGS := -trimpath $(GOFLAGS)
 
@@ -50,14 +53,8 @@ snapshot:
 	$(GORELEASER) check
 	$(GORELEASER) release --snapshot --clean --skip=sbom,docker
 
-# Tests in these directories start lock servers, or run dlock as a user would.
-WITH_SERVERS = /(backendtest/.*|consul|etcd|mysql|postgres|redis|rediscommon|redlock|s3|tair|zookeeper|testscripts|upgrade)$$
-
-# These tests make namespaces, which a container may not. "make test" runs them.
-WITH_NAMESPACES = ^(TestWithoutListOfProcesses|TestForegroundWithoutProc|TestAsPID1)$$
-
 check:
-	go test -skip '$(WITH_NAMESPACES)' $$(go list ./... | grep -vE '$(WITH_SERVERS)')
+	DLOCK_INTEGRATION= go test ./...
 
 # "make lint" runs go vet. Most tests wait for leases, so more of them run at once than there are CPUs.
 TESTFLAGS = -vet=off -p 4 -parallel 8 -timeout 40m

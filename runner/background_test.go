@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/dlock/dlock/internal/integration"
 )
 
 func TestSurvivorsAreWaitedFor(t *testing.T) {
@@ -198,6 +200,7 @@ var otherNamespace = []string{"unshare", "--user", "--map-root-user", "--pid", "
 
 // Without a list of processes, dlock waits for the command's group, and kills all of it.
 func TestWithoutListOfProcesses(t *testing.T) {
+	integration.Needs(t, "namespaces")
 	unshare := lookPath(t, "unshare")
 	for what, c := range map[string]struct {
 		flags, script string
@@ -222,6 +225,7 @@ func TestWithoutListOfProcesses(t *testing.T) {
 
 // In the foreground the command has no group of its own.
 func TestForegroundWithoutProc(t *testing.T) {
+	integration.Needs(t, "namespaces")
 	term := newTerminal(t)
 	term.typed(`unshare --user --map-root-user --mount sh -c 'mount -t tmpfs none /proc && exec "$@"' sh ` +
 		`"$RUN" mini -log "$LOG" -max-run 300ms -grace 100ms sh -c 'trap "" TERM; exec sleep 300'; echo co""de=$?` + "\n")

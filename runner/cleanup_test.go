@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/dlock/dlock/internal/integration"
 	"github.com/dlock/dlock/internal/proc"
 )
 
@@ -170,10 +171,7 @@ func TestSessionOfAParentThatDiedWithTheRun(t *testing.T) {
 }
 
 func TestNoCleanupAfterARefusedSignal(t *testing.T) {
-	if unix.Geteuid() != 0 {
-		t.Log("only root can make a process that this test's run may not kill")
-		return
-	}
+	integration.NeedsRoot(t)
 	foreign := unique("sleep 303")
 	r := newRun(t, "-cleanup", "sh", "-c", "setpriv --reuid=65534 --clear-groups "+foreign+"; true")
 	r.Path = lookPath(t, "setpriv")

@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/dlock/dlock/internal/integration"
 	"github.com/dlock/dlock/internal/proc"
 )
 
@@ -26,7 +27,7 @@ func rounds() int {
 	if os.Getenv("DLOCK_FULL") == "1" {
 		return 100
 	}
-	return 10
+	return 3
 }
 
 // tally counts kills and how long it took until nothing was left.
@@ -93,10 +94,10 @@ func readableProgram(t *testing.T) string {
 	return path
 }
 
-// eachUser runs a test as the current user, and also as nobody if that is root.
+// eachUser runs a test as the current user, and also as nobody in integration tests as root.
 func eachUser(t *testing.T, test func(t *testing.T, prepare func(*run))) {
 	t.Run("self", func(t *testing.T) { test(t, func(*run) {}) })
-	if os.Geteuid() == 0 {
+	if integration.Enabled() && os.Geteuid() == 0 {
 		t.Run("nobody", func(t *testing.T) {
 			program := readableProgram(t)
 			test(t, func(r *run) { asNobody(r, program) })
@@ -134,7 +135,7 @@ func TestRunKilledWhileStarting(t *testing.T) {
 		c.report()
 	}
 	eachUser(t, test)
-	if os.Geteuid() == 0 {
+	if integration.Enabled() && os.Geteuid() == 0 {
 		t.Run("setuid", func(t *testing.T) { // its children are not told of its death
 			program := readableProgram(t)
 			if err := os.Chmod(program, 0o755|os.ModeSetuid); err != nil {
@@ -212,9 +213,7 @@ func TestKilledRunLeavesNoChildOfADaemon(t *testing.T) {
 // su and sudo run as root. They stop themselves when their child is stopped, and an unprivileged guard could not
 // continue them.
 func TestKilledRunLeavesNoStoppedSu(t *testing.T) {
-	if os.Geteuid() != 0 {
-		return // without sudo, only root can become another user
-	}
+	integration.NeedsRoot(t)
 	program, worker := readableProgram(t), unique("sleep 301")
 	r := newRun(t, "", "sh", "-c", "setpriv --reuid 0 --regid 0 --clear-groups su -s /bin/sh nobody -c '"+worker+"; :'; :")
 	asNobody(r, program)

@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/dlock/dlock/internal/integration"
 	"github.com/dlock/dlock/internal/proc"
 )
 
@@ -203,10 +204,7 @@ func TestOrphansAreReaped(t *testing.T) {
 }
 
 func TestAsPID1(t *testing.T) {
-	if unix.Geteuid() != 0 {
-		t.Log("only root can make a PID namespace")
-		return
-	}
+	integration.NeedsRoot(t)
 	r := newRun(t, "", "sh", "-c", "(setsid sleep 0.1 &); echo $PPID; while grep -qs '^State:.Z' /proc/[0-9]*/status || grep -qsx sleep /proc/[0-9]*/comm; do :; done; exit 6")
 	r.Args = append([]string{"unshare", "--pid", "--fork", "--kill-child", "--mount-proc", r.Path}, r.Args[1:]...)
 	r.Path = lookPath(t, "unshare")

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/dlock/dlock/internal/integration"
 )
 
 const deaf = `trap "" TERM; echo ready; while :; do sleep 1; done`
@@ -129,10 +131,7 @@ func TestRenewedDeadlineDoesNotKill(t *testing.T) {
 
 // A process that the run may not kill is reported at the end of the deadline.
 func TestWhatCannotBeKilledIsLeft(t *testing.T) {
-	if unix.Geteuid() != 0 {
-		t.Log("only root can make a process that this test's run may not kill")
-		return
-	}
+	integration.NeedsRoot(t)
 	program := readableProgram(t)
 	hidden := unique("sleep 303")
 	r := newRun(t, "-stop-after 500ms -stop-kill -1s -stop-end 800ms", "sh", "-c", hidden)

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend/backendtest"
+	"github.com/dlock/dlock/internal/integration"
 )
 
 // wallClock finds code that turns the wall clock into a number, or removes the monotonic part of a time.
@@ -156,6 +157,7 @@ var clockAhead = func() int64 {
 // static program does not load libfaketime. So this dlock has another time.Now.
 func buildWithClock(t *testing.T) string {
 	t.Helper()
+	integration.Needs(t, "a second build of the standard library")
 	root, err := exec.Command("go", "env", "GOROOT").Output()
 	if err != nil {
 		t.Fatal(err)

@@ -22,6 +22,7 @@ import (
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/services"
+	"github.com/dlock/dlock/internal/integration"
 )
 
 // open opens a service as dlock does.
@@ -37,6 +38,7 @@ func open(t *testing.T, text string) backend.Backend {
 
 // TestPrometheusReadsTheMetrics lets Prometheus' own parser read what we write.
 func TestPrometheusReadsTheMetrics(t *testing.T) {
+	integration.Needs(t, "the parser of Prometheus")
 	t.Parallel()
 	names := []string{"plain", `back\slash`, `"quoted"`, `{a="b"} 1 # \n`, "日本 🔒", `ends in \`}
 	address := "file://" + filepath.Join(t.TempDir(), "locks")
@@ -195,6 +197,7 @@ type tmux struct {
 // newTmux starts a shell in a terminal of that size, with dlock and a directory of locks.
 func newTmux(t *testing.T, columns, rows int) *tmux {
 	t.Helper()
+	integration.Needs(t, "tmux")
 	m := &tmux{t: t, dir: t.TempDir()}
 	m.socket = filepath.Join(m.dir, "tmux")
 	rc := filepath.Join(m.dir, "rc")

@@ -20,6 +20,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/dlock/dlock/backend/backendtest/redistest"
+	"github.com/dlock/dlock/internal/integration"
 )
 
 // redisPeer is a program of peers/ that takes locks on Redis by other means than dlock.
@@ -42,6 +43,7 @@ var buildPeers = sync.OnceValues(func() (program string, err error) {
 
 func redisPeers(t *testing.T) []redisPeer {
 	t.Helper()
+	integration.Needs(t, "other Redis clients")
 	program, err := buildPeers()
 	if err != nil {
 		t.Fatal(err)

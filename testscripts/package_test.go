@@ -15,10 +15,9 @@ import (
 	"testing"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/dlock/dlock/backend/backendtest/daemon"
 	"github.com/dlock/dlock/backend/backendtest/redistest"
+	"github.com/dlock/dlock/internal/integration"
 )
 
 // packages has the program as it is released, and the packages made of it.
@@ -83,10 +82,7 @@ func shared(t *testing.T) string {
 
 func TestPackageIsInstalled(t *testing.T) {
 	t.Parallel()
-	if unix.Geteuid() != 0 {
-		t.Log("only root can install a package")
-		return
-	}
+	integration.NeedsRoot(t)
 	program, args := host(t, "installed", shared(t), "installed")
 	ctx, cancel := context.WithTimeout(t.Context(), 5*patience)
 	defer cancel()
@@ -101,10 +97,7 @@ func TestPackageIsInstalled(t *testing.T) {
 // what the crontab itself prints.
 func TestCronOnTwoHosts(t *testing.T) {
 	t.Parallel()
-	if unix.Geteuid() != 0 {
-		t.Log("only root can run a cron daemon")
-		return
-	}
+	integration.NeedsRoot(t)
 	daemon.Find(t, "cron", "apt-get install cron")
 	dir := shared(t)
 	server := redistest.Start(t)
@@ -185,10 +178,7 @@ func (c *crons) await(what string, happened func() bool) {
 // container has.
 func TestProcess1FromScratch(t *testing.T) {
 	t.Parallel()
-	if unix.Geteuid() != 0 {
-		t.Log("only root can make a PID namespace")
-		return
-	}
+	integration.NeedsRoot(t)
 	program, err := os.ReadFile(filepath.Join(released(t), "dlock"))
 	if err != nil {
 		t.Fatal(err)

@@ -28,6 +28,7 @@ import (
 	"github.com/dlock/dlock/backend/backendtest/tairtest"
 	"github.com/dlock/dlock/backend/backendtest/zktest"
 	"github.com/dlock/dlock/cmd"
+	"github.com/dlock/dlock/internal/integration"
 )
 
 // patience is how long a test waits for something that must happen.
@@ -54,8 +55,11 @@ func testMain(m *testing.M) int {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
-	// In CI, dlock also prints its progress, which depends on the speed of the machine.
-	_ = os.Unsetenv("CI")
+	// In CI, dlock also prints its progress, which depends on the speed of the machine. It also stores the job's URL as
+	// the reason of each lock.
+	for _, name := range []string{"CI", "TF_BUILD", "GITHUB_RUN_ID", "CI_JOB_URL", "BUILD_URL"} {
+		_ = os.Unsetenv(name)
+	}
 	// Leave the terminal, so that dlock behaves as under cron. This fails if this process leads a process group.
 	_, _ = unix.Setsid()
 	// If this process ignores SIGHUP, as under nohup(1), its children do too. They do not if it catches SIGHUP.
@@ -231,6 +235,8 @@ func runScripts(t *testing.T, files []string, url place, lease bool) {
 		},
 		Condition: func(cond string) (bool, error) {
 			switch cond {
+			case "integration":
+				return integration.Enabled(), nil
 			case "root":
 				return os.Geteuid() == 0, nil
 			case "lease":

@@ -13,6 +13,7 @@ import (
 	"github.com/creack/pty"
 
 	"github.com/dlock/dlock/backend/backendtest"
+	"github.com/dlock/dlock/internal/integration"
 	"github.com/dlock/dlock/internal/proc"
 )
 
@@ -133,6 +134,7 @@ const (
 )
 
 func TestTerminalEditor(t *testing.T) {
+	integration.Needs(t, "vi")
 	term := newTerminal(t)
 	term.typed("stty -a | md5sum >before; dlock run j -- vi -u NONE -n note.txt\n")
 	term.await("note.txt")

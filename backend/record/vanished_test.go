@@ -8,13 +8,14 @@ import (
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/memorytest"
+	"github.com/dlock/dlock/internal/boottime/virtualtime"
 )
 
 // TestVanished goes back to an earlier state while a holder renews its lease and another run waits.
 func TestVanished(t *testing.T) {
 	for _, backup := range []string{"empty", "free", "held", "waited for"} {
 		for _, newcomerFirst := range []bool{false, true} {
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				s, backups := &memorytest.Server{}, map[string]string{}
 				b := s.Open("")
 				backendtest.MustRelease(t, backendtest.MustAcquire(t, b, exclusive()))
@@ -49,7 +50,7 @@ func TestVanished(t *testing.T) {
 
 // A waiter that creates the table would make a restore fail.
 func TestDroppedTableIsLeftAlone(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		s := &memorytest.Server{Table: true}
 		backendtest.MustAcquire(t, s.Open(""), exclusive())
 		next := waitFor(t, s.Open(""), 1)
@@ -63,7 +64,7 @@ func TestDroppedTableIsLeftAlone(t *testing.T) {
 }
 
 func TestHolderThatSurvivesARestoreCanRelease(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		s := &memorytest.Server{}
 		h := backendtest.MustAcquire(t, s.Open(""), backendtest.Detached(exclusive(), time.Hour))
 		backup := s.Text("", "j")
@@ -78,7 +79,7 @@ func TestHolderThatSurvivesARestoreCanRelease(t *testing.T) {
 }
 
 func TestDetachingADetachedLockIsNoRestore(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		s := &memorytest.Server{}
 		h := backendtest.MustAcquire(t, s.Open(""), backendtest.Detached(exclusive(), time.Hour))
 		next, began := waitFor(t, s.Open(""), 1), time.Now()

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"syscall"
 	"testing"
+
+	"github.com/dlock/dlock/internal/integration"
 )
 
 const (
@@ -70,6 +72,7 @@ func Module(name string) (string, error) {
 // cache directory, where later test runs find it. Other processes that need it wait.
 func Cached(t testing.TB, name string, make func(path string) error) string {
 	t.Helper()
+	integration.Needs(t, name)
 	path, err := cached(name, make)
 	if err != nil {
 		t.Fatalf("%s could not be made: %v", name, err)

@@ -1,5 +1,7 @@
 // Package daemon starts servers for tests, and sees to it that they end with the
 // test, also when the test binary is killed.
+//
+// In dlock's own tests, Find and Cached skip the test unless DLOCK_INTEGRATION=1. They never skip a test of another module.
 package daemon
 
 import (
@@ -18,6 +20,7 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend/backendtest/internal/datadir"
+	"github.com/dlock/dlock/internal/integration"
 )
 
 // Daemon is a process that a test has started.
@@ -83,6 +86,7 @@ func (d *Daemon) Log() string {
 // installs it.
 func Find(t testing.TB, program, install string) string {
 	t.Helper()
+	integration.Needs(t, program)
 	path, err := exec.LookPath(program)
 	if err != nil {
 		t.Fatalf("%v; to install it: %s", err, install)

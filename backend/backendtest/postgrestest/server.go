@@ -24,6 +24,7 @@ import (
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/daemon"
 	"github.com/dlock/dlock/backend/backendtest/internal/datadir"
+	"github.com/dlock/dlock/internal/integration"
 )
 
 // User is a superuser with this password.
@@ -61,6 +62,7 @@ func Start(t testing.TB, settings ...string) *Server {
 }
 
 func newServer(t testing.TB, settings []string) *Server {
+	integration.Needs(t, "PostgreSQL")
 	s := &Server{t: t, Port: daemon.FreePort(t), Dir: dir(t), settings: settings}
 	t.Cleanup(s.removeSegment)
 	return s

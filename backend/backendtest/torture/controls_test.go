@@ -13,6 +13,7 @@ import (
 	"github.com/dlock/dlock/backend/backendtest/torture"
 	"github.com/dlock/dlock/backend/internal/testhelp/fullrun"
 	"github.com/dlock/dlock/internal/boottime"
+	"github.com/dlock/dlock/internal/integration"
 )
 
 // control is a broken lock program, with what brings its flaw to light.
@@ -49,6 +50,7 @@ const tries = 3
 // TestControls lets broken lock programs loose: the harness must find fault with each,
 // or it proves nothing of the others. "make full" and "make torture" test them all.
 func TestControls(t *testing.T) {
+	integration.Needs(t, "two idle CPUs")
 	for _, c := range controls {
 		if !c.often && !fullrun.Active() {
 			continue

@@ -24,6 +24,7 @@ import (
 	"github.com/dlock/dlock/backend/internal/testhelp/fullrun"
 
 	"github.com/dlock/dlock/cmd"
+	"github.com/dlock/dlock/internal/integration"
 )
 
 // program makes the program under test a part of this one. So go test runs the tests again after a change of it.
@@ -119,6 +120,7 @@ const shortestSlice = 2 * time.Second
 // TestTorture runs the harness over one service after the other. They share TORTURE_DURATION, which includes the time to
 // start each and to let its last waiters finish.
 func TestTorture(t *testing.T) {
+	integration.Needs(t, "two idle CPUs")
 	total, _ := time.ParseDuration(os.Getenv("TORTURE_DURATION")) // without it, each gets shortestSlice
 	end, seed := time.Now().Add(total), chosenSeed()
 	services := chosen(t, slices.Concat(allServices, fullServices))

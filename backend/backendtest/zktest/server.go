@@ -21,6 +21,7 @@ import (
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/daemon"
 	"github.com/dlock/dlock/backend/backendtest/internal/datadir"
+	"github.com/dlock/dlock/internal/integration"
 )
 
 const (
@@ -108,6 +109,7 @@ var errPortTaken = errors.New("zookeeper: the port is taken")
 // launch starts the process and waits until it serves clients.
 func (s *Server) launch() error {
 	s.t.Helper()
+	integration.Needs(s.t, "ZooKeeper")
 	s.run()
 	return s.await()
 }

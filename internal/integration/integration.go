@@ -1,0 +1,48 @@
+// Package integration is the switch for tests that need more than Go and the basic tools of the system. Such tests need
+// a server, root, a namespace, another program, or a long build. They run if DLOCK_INTEGRATION=1, as in "make test".
+package integration
+
+import (
+	"os"
+	"runtime/debug"
+	"testing"
+)
+
+const (
+	variable = "DLOCK_INTEGRATION"
+	module   = "github.com/dlock/dlock"
+)
+
+// setAtStart keeps the switch on for tests that clear dlock's variables.
+var setAtStart = isSet()
+
+func isSet() bool { return os.Getenv(variable) == "1" }
+
+// Enabled reports whether integration tests run. They always run in other modules, whose tests call the helpers of
+// backendtest and do not know the switch.
+func Enabled() bool {
+	// The cache of go test notices only variables that are read during a test, so isSet comes first.
+	return isSet() || setAtStart || inOtherModule()
+}
+
+func inOtherModule() bool {
+	info, ok := debug.ReadBuildInfo()
+	return !ok || info.Main.Path != module
+}
+
+// Needs skips a test unless integration tests run. It never skips a benchmark, since those run only on request.
+func Needs(t testing.TB, what string) {
+	t.Helper()
+	if _, benchmark := t.(*testing.B); !benchmark && !Enabled() {
+		t.Skipf("needs %s: run \"make test\", or set %s=1", what, variable)
+	}
+}
+
+// NeedsRoot skips a test unless integration tests run as root.
+func NeedsRoot(t testing.TB) {
+	t.Helper()
+	Needs(t, "root")
+	if os.Geteuid() != 0 {
+		t.Skip("needs root")
+	}
+}
