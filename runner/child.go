@@ -14,10 +14,11 @@ import (
 	"github.com/dlock/dlock/internal/proc"
 )
 
-// child is a job that this process starts. As a subreaper, this process adopts its orphans.
+// child is a job that this process starts. On Linux, this process adopts its orphans.
 type child struct {
 	*loop
 	earlierChildren map[int]bool // children that do not belong to the command
+	tracker         tracker
 
 	exited bool
 	status unix.WaitStatus
@@ -40,8 +41,11 @@ func (c *child) start() error {
 		signal.Notify(make(chan os.Signal, 1), c.spec.StopSignal)
 	}
 	self, _ := proc.Get(os.Getpid())
-	err := c.prepareGuard(orders{parent: os.Getpid(), group: !c.sharesGroup, mark: c.spec.Mark, tag: self.Tag(), cleanup: true})
-	if err != nil {
+	first := orders{parent: os.Getpid(), group: !c.sharesGroup, mark: c.spec.Mark, tag: self.Tag(), cleanup: true}
+	if c.sharesGroup {
+		first.sharedGroup = unix.Getpgrp()
+	}
+	if err := c.prepareGuard(first); err != nil {
 		return err
 	}
 	// Only the command may inherit this tag. The guard of an outer run finds our guard process by the outer tag.
@@ -128,7 +132,7 @@ func (c *child) noteSessions() {
 	if !c.stop.terminated {
 		clear(c.sessions)
 	}
-	c.sessions.note(c.pid)
+	c.sessions.note(c.pid, proc.ChildLookup())
 }
 
 // interrupted reports whether the command was told to end, or was killed.
@@ -136,23 +140,14 @@ func (c *child) interrupted() bool {
 	return c.stop.terminated || c.exited && wasKilled(resultOf(c.status))
 }
 
-// adopted returns the orphans of the command. All its other processes descend from these or from the command.
-func (c *child) adopted() (list []proc.Process) {
-	pids, _ := proc.Children(os.Getpid())
-	for _, pid := range pids {
-		if pid == c.pid && !c.exited || c.guard.is(pid) || c.earlierChildren[pid] {
-			continue
-		}
-		if p, err := proc.Get(pid); err == nil {
-			list = append(list, p)
-		}
-	}
-	return list
-}
-
 // pause is short because the kernel reports neither an adoption nor the end of a grandchild, and Go's timers do not
 // include suspend.
-func (c *child) pause() time.Duration { return time.Second }
+func (c *child) pause() time.Duration {
+	if c.exited && !proc.Subreapers { // no SIGCHLD announces the end of an orphan
+		return 10 * lookAgain
+	}
+	return time.Second
+}
 
 // sendCommand sends a signal to the command alone, which must not have exited.
 func (c *child) sendCommand(sig syscall.Signal) {
@@ -163,6 +158,7 @@ func (c *child) sendCommand(sig syscall.Signal) {
 
 // sendTerm asks each process once. A nested dlock run passes the signal on to its own command.
 func (c *child) sendTerm(s scope) {
+	c.tracker.track(c)
 	if c.spec.KillMode == Mixed && !c.exited {
 		if !c.commandAsked {
 			c.commandAsked = true
@@ -199,6 +195,7 @@ func (c *child) sendKill() (left []proc.Process, over bool) {
 	switch { // before the slower search
 	case !c.group.exists():
 	case c.noNested:
+		c.tracker.track(c)
 		_ = c.group.signal(unix.SIGKILL)
 	case !c.stop.killer.onlySpared:
 		// Skip this if only nested runs are left. Each stop causes a SIGCHLD, which starts the next round at once. The

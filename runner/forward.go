@@ -16,6 +16,7 @@ func (c *child) handle(sig syscall.Signal) {
 	}
 	c.noteSignal(sig)
 	c.noteSessions()
+	c.tracker.track(c)
 	if !c.stop.killAt.IsZero() && (sig == unix.SIGINT || sig == unix.SIGTERM) {
 		c.kill(Event{Kind: Killing, Signal: sig})
 		return

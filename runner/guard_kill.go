@@ -209,13 +209,18 @@ func (w *guardProcess) stopVictims() []proc.Process {
 			return w.withoutList()
 		}
 		list = slices.DeleteFunc(list, func(p proc.Process) bool { return p.Start < w.orders.since })
-		if !w.orphan { // the parent adopts all orphans
-			return living(proc.Descendants(list, w.orders.parent, nil))
+		if !w.orphan {
+			descendants := living(proc.Descendants(list, w.orders.parent, nil))
+			if proc.Subreapers { // the parent adopts all orphans
+				return descendants
+			}
+			w.tree.remember(descendants...)
 		}
 		if w.group.exists() && w.group.alive() {
 			w.tree.remember(slices.DeleteFunc(list, func(p proc.Process) bool { return p.PGID != w.group.id })...)
 		}
 		w.tree.remember(w.markedOrphans()...)
+		w.tree.remember(foregroundOrphans(w.orders)...)
 	}
 	w.tree.remember(w.orders.known.processes()...)
 	members, _ := w.tree.freeze()

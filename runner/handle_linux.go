@@ -1,11 +1,9 @@
+//go:build !portable
+
 package runner
 
 import (
 	"errors"
-	"os"
-	"path"
-	"strings"
-	"sync"
 	"syscall"
 	"time"
 
@@ -104,6 +102,10 @@ func openGroup(leader int) group {
 	return group{leader, fd}
 }
 
+// hidden reports whether all members belong to another user. We may not signal them, and some
+// machines hide them in /proc.
+func (g group) hidden() bool { return errors.Is(g.signal(0), unix.EPERM) }
+
 func (g group) signal(sig syscall.Signal) error {
 	if g.pidfd >= 0 {
 		err := unix.PidfdSendSignal(g.pidfd, sig, nil, unix.PIDFD_SIGNAL_PROCESS_GROUP)
@@ -112,23 +114,4 @@ func (g group) signal(sig syscall.Signal) error {
 		}
 	}
 	return unix.Kill(-g.id, sig) // before Linux 6.9
-}
-
-// sameProgram reports whether a process runs dlock, perhaps another copy or version: a package
-// may have been upgraded since this process started.
-func sameProgram(pid int) bool {
-	theirs := programName(pid)
-	return theirs != "" && theirs == ownName()
-}
-
-var ownName = sync.OnceValue(func() string { return programName(os.Getpid()) })
-
-// programName returns the name of the file that a process executes, or nothing if it is
-// hidden.
-func programName(pid int) string {
-	file, err := os.Readlink(procDir(pid) + "/exe")
-	if err != nil {
-		return ""
-	}
-	return path.Base(strings.TrimSuffix(file, " (deleted)"))
 }

@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -244,3 +245,5 @@ func (r *run) output() string {
 	r.Stdout = f
 	return path
 }
+
+func procDir(pid int) string { return "/proc/" + strconv.Itoa(pid) }

@@ -116,7 +116,7 @@ func (c *Command) commandGuard(o orders) error {
 		return err
 	}
 	if o.since == 0 {
-		o.since = ticks(boottime.Now())
+		o.since = proc.Now()
 	}
 	o.limits = c.deadline
 	return c.guard.command(o, c.spec.KeepOpen)

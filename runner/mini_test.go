@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/dlock/dlock/internal/boottime"
+	"github.com/dlock/dlock/internal/proc"
 )
 
 // The runner reaps all children of its process. So each test starts this binary as a
@@ -39,7 +40,7 @@ func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && os.Args[1] == "stop" {
 		g := StartGuard()
 		kill := in(300 * time.Millisecond)
-		if err := errors.Join(g.Await(), g.awaitReady(0), g.command(orders{parent: os.Getpid(), since: ticks(boottime.Now()), limits: limits{kill: kill}}, nil)); err != nil {
+		if err := errors.Join(g.Await(), g.awaitReady(0), g.command(orders{parent: os.Getpid(), since: proc.Now(), limits: limits{kill: kill}}, nil)); err != nil {
 			panic(err)
 		}
 		_ = unix.Kill(os.Getpid(), unix.SIGSTOP)

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"strings"
 	"syscall"
-	"time"
 
 	"github.com/dlock/dlock/internal/boottime"
 	"github.com/dlock/dlock/internal/proc"
@@ -25,12 +24,14 @@ type orders struct {
 	tag    proc.Tag
 	known  processList // further processes of the command, which may have neither the mark nor the tag
 
+	sharedGroup int // the process group of the parent if the command is in it too, or 0
+
 	message string // see Guard.SetMessage
 	verbose bool
 	cleanup bool // see Guard.SetCleanup
 }
 
-const ordersFormat = "%d %t %t %d %d %d %d %d %q %d %q %q %t %t"
+const ordersFormat = "%d %t %t %d %d %d %d %d %q %d %q %q %t %t %d"
 
 // processList is a list of processes, as pairs of PID and start.
 type processList string
@@ -56,19 +57,15 @@ func (l processList) processes() (list []proc.Process) {
 	return list
 }
 
-// ticks converts a moment to the unit of proc.Process.Start: all Linux ports of Go have 100
-// ticks a second there.
-func ticks(i boottime.Instant) uint64 { return uint64(i) / uint64(time.Second/100) }
-
 func (o orders) line() []byte {
 	return fmt.Appendf(nil, ordersFormat+"\n", o.parent, o.group, o.tree, o.pid, o.start, o.since, int64(o.kill), int64(o.end),
-		o.mark, o.tag, o.known, o.message, o.verbose, o.cleanup)
+		o.mark, o.tag, o.known, o.message, o.verbose, o.cleanup, o.sharedGroup)
 }
 
 func parseOrders(line string) (orders, error) {
 	var o orders
 	_, err := fmt.Sscanf(line, ordersFormat, &o.parent, &o.group, &o.tree, &o.pid, &o.start, &o.since, &o.kill, &o.end,
-		&o.mark, &o.tag, &o.known, &o.message, &o.verbose, &o.cleanup)
+		&o.mark, &o.tag, &o.known, &o.message, &o.verbose, &o.cleanup, &o.sharedGroup)
 	return o, err
 }
 

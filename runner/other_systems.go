@@ -1,4 +1,4 @@
-//go:build !linux
+//go:build !linux || portable
 
 package runner
 
@@ -16,7 +16,14 @@ import (
 // handle refers to one process by its number, since this system has nothing better.
 type handle struct{ proc.Process }
 
-func openHandle(p proc.Process) (handle, bool) { return handle{p}, unix.Kill(p.PID, 0) != unix.ESRCH }
+// openHandle returns false if the process has ended.
+func openHandle(p proc.Process) (handle, bool) {
+	if p.Start == 0 { // without a list there is only the number
+		return handle{p}, unix.Kill(p.PID, 0) != unix.ESRCH
+	}
+	now, err := proc.Get(p.PID)
+	return handle{p}, err == nil && now.Start == p.Start && !now.Zombie
+}
 
 func (handle) release() {}
 
@@ -38,29 +45,14 @@ func openGroup(leader int) group { return group{leader} }
 
 func (g group) signal(sig syscall.Signal) error { return unix.Kill(-g.id, sig) }
 
+// hidden reports whether all members belong to another user, and no list shows them. macOS lists all processes, and also
+// answers EPERM for a group of zombies.
+func (g group) hidden() bool { return errors.Is(g.signal(0), unix.EPERM) && !proc.Listable() }
+
 // avoidOOMKiller does nothing: other systems do not kill the largest process first.
 func avoidOOMKiller() {}
 
 func runFirst() { _ = unix.Setpriority(unix.PRIO_PGRP, 0, -20) }
-
-// descendants fails because this system cannot list processes.
-func (c *child) descendants(func(proc.Process) bool) ([]proc.Process, error) {
-	return nil, errors.ErrUnsupported
-}
-
-func ownChildren() map[int]bool { return nil }
-
-func (c *child) hasChildren() bool { return false }
-
-func (c *child) hasOtherGuard() bool { return false }
-
-func isGuard(proc.Process) bool { return false }
-
-func isNested(proc.Process) bool { return false }
-
-func carries(proc.Process, string) bool { return false }
-
-func living(list []proc.Process) []proc.Process { return list }
 
 // becomeSubreaper does nothing: this system has no subreapers.
 func becomeSubreaper() {}

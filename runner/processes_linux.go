@@ -1,50 +1,16 @@
+//go:build !portable
+
 package runner
 
 import (
-	"bytes"
 	"errors"
 	"os"
 	"slices"
-	"strconv"
-	"strings"
 
 	"golang.org/x/sys/unix"
 
-	"github.com/dlock/dlock/internal/flock"
 	"github.com/dlock/dlock/internal/proc"
 )
-
-func procDir(pid int) string { return "/proc/" + strconv.Itoa(pid) }
-
-// isGuard reports whether a process is the guard process of any dlock run. Guard processes are
-// never killed: they end when their work is done.
-func isGuard(p proc.Process) bool {
-	args, _ := dlockArgs(p)
-	return slices.Equal(args, []string{guardName})
-}
-
-// isNested reports whether a process is another dlock run. That run passes SIGTERM on to its
-// own command, which dlock flock does not.
-func isNested(p proc.Process) bool {
-	args, isDlock := dlockArgs(p)
-	_, isFlock := flock.Arguments(args)
-	return isDlock && !isFlock && !slices.Equal(args, []string{guardName})
-}
-
-// dlockArgs returns the command line of a process, if that runs dlock.
-func dlockArgs(p proc.Process) (args []string, isDlock bool) {
-	if !sameProgram(p.PID) { // first, since reading a command line waits for a process that is busy with its memory
-		return nil, false
-	}
-	line, _ := os.ReadFile(procDir(p.PID) + "/cmdline")
-	return strings.Split(strings.TrimSuffix(string(line), "\x00"), "\x00"), true
-}
-
-// carries reports whether the environment that a process started with contains the mark.
-func carries(p proc.Process, mark string) bool {
-	env, err := os.ReadFile(procDir(p.PID) + "/environ")
-	return err == nil && mark != "" && bytes.Contains(env, []byte(mark))
-}
 
 // ownChildren returns the children that this process already has. A script has some after `job
 // & exec dlock …`, and they do not belong to the command.
@@ -106,13 +72,24 @@ func (c *child) descendants(leave func(proc.Process) bool) ([]proc.Process, erro
 	return living(proc.Descendants(list, os.Getpid(), leave)), nil
 }
 
-// living removes zombies and guard processes.
-func living(list []proc.Process) []proc.Process {
-	var alive []proc.Process
-	for _, p := range list {
-		if !p.Zombie && !isGuard(p) {
-			alive = append(alive, p)
+// adopted returns the orphans of the command. All its other processes descend from these or from the command.
+func (c *child) adopted() (list []proc.Process) {
+	pids, _ := proc.Children(os.Getpid())
+	for _, pid := range pids {
+		if pid == c.pid && !c.exited || c.guard.is(pid) || c.earlierChildren[pid] {
+			continue
+		}
+		if p, err := proc.Get(pid); err == nil {
+			list = append(list, p)
 		}
 	}
-	return alive
+	return list
 }
+
+// tracker needs no state, since a subreaper never loses a descendant.
+type tracker struct{}
+
+func (tracker) track(*child) {}
+
+// foregroundOrphans returns nothing, since tags identify the orphans.
+func foregroundOrphans(orders) []proc.Process { return nil }

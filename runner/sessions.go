@@ -11,14 +11,13 @@ import (
 type innerSessions map[int]proc.Process
 
 // note adds the sessions whose leaders still descend from root. It runs often, so it reads only the nearest descendants.
-func (s innerSessions) note(root int) {
+func (s innerSessions) note(root int, childrenOf func(pid int) []int) {
 	const mostProcesses = 64
 	queue := []int{root}
 	for i := 0; i < min(len(queue), mostProcesses); i++ {
 		pid := queue[i]
 		if id, _ := unix.Getsid(pid); id != pid || pid == root {
-			children, _ := proc.Children(pid)
-			queue = append(queue, children...)
+			queue = append(queue, childrenOf(pid)...)
 		} else if leader, err := proc.Get(pid); err == nil {
 			s[id] = leader
 		}

@@ -43,7 +43,7 @@ func newSubject(p, script proc.Process) (*subject, bool) {
 		return nil, false
 	}
 	s := &subject{handle: h, script: script, subshell: p.Forked(), children: map[int]uint64{}, readsNull: p.ReadsNull(), sessions: innerSessions{}}
-	s.tree = newTree(p, os.Getpid(), ticks(boottime.Now()))
+	s.tree = newTree(p, os.Getpid(), proc.Now())
 	if s.isRun = isNested(p); !s.isRun && proc.ReadTag(p.PID) != p.Tag() { // otherwise its descendants get its own tag
 		s.tree.tag = script.Tag()
 		proc.SetTag(p.PID, s.tree.tag)
@@ -63,9 +63,10 @@ func (s *subject) update() {
 	const settled = time.Second // until then, a new background job may still look like a step
 	switch now := boottime.Now(); {
 	case !s.ended():
-		children, _ := proc.Children(s.PID)
+		childrenOf := proc.ChildLookup()
+		children := childrenOf(s.PID)
 		sessions := innerSessions{}
-		sessions.note(s.PID)
+		sessions.note(s.PID, childrenOf)
 		if lives(s.Process) {
 			s.noteChildren(children)
 			s.sessions = sessions

@@ -1,12 +1,8 @@
-//go:build !linux
+//go:build !linux || portable
 
 package file
 
-import (
-	"io/fs"
-
-	"golang.org/x/sys/unix"
-)
+import "golang.org/x/sys/unix"
 
 // exchange renames spare to name, since this system cannot exchange names.
 func exchange(dir int, spare, name string) error { return unix.Renameat(dir, spare, dir, name) }
@@ -19,22 +15,3 @@ func listsAllLocks(string) bool { return false }
 
 // withLivingProcess returns k, since this system does not list descriptors.
 func (k kernelLock) withLivingProcess(inode) kernelLock { return k }
-
-// refuseNetwork returns an error if the open directory is on a network file system.
-func refuseNetwork(fd int, path string) error {
-	var st unix.Statfs_t
-	if err := unix.Fstatfs(fd, &st); err != nil {
-		return failed("lock directory", &fs.PathError{Op: "statfs", Path: path, Err: err})
-	}
-	if st.Flags&unix.MNT_LOCAL != 0 {
-		return nil
-	}
-	return unavailable(
-		"lock directory: %s is on a network file system, where a kernel lock may not reach other hosts; use a local directory, or accept that with --backend %s", path, networkURL(path))
-}
-
-// hidesFiles returns false, since this system does not tell.
-func hidesFiles(string) bool { return false }
-
-// privateTo returns "", since this system does not tell.
-func (d *dir) privateTo() string { return "" }

@@ -1,7 +1,6 @@
 package file
 
 import (
-	"errors"
 	"io/fs"
 
 	"golang.org/x/sys/unix"
@@ -52,14 +51,4 @@ func refuseMagic(magic uint32, path string) error {
 func hidesFiles(path string) bool {
 	var st unix.Statfs_t
 	return unix.Statfs(path, &st) == nil && st.Type == unix.TMPFS_MAGIC && st.Flags&unix.ST_RDONLY != 0
-}
-
-// exchange exchanges the names of two files. If name does not exist, or if the file system cannot
-// exchange names, it renames spare to name.
-func exchange(dir int, spare, name string) error {
-	err := unix.Renameat2(dir, spare, dir, name, unix.RENAME_EXCHANGE)
-	if errors.Is(err, unix.ENOENT) || errors.Is(err, unix.EINVAL) || errors.Is(err, unix.ENOSYS) {
-		err = unix.Renameat(dir, spare, dir, name)
-	}
-	return err
 }

@@ -1,53 +1,15 @@
+//go:build !portable
+
 package proc
 
 import (
-	"bytes"
 	"errors"
 	"os"
 	"strconv"
 	"strings"
-	"syscall"
 
 	"golang.org/x/sys/unix"
 )
-
-// Fields of /proc/PID/stat, as proc_pid_stat(5) numbers them.
-const (
-	flagsField    = 9
-	startField    = 22
-	ignoredField  = 33
-	exitCodeField = 52
-)
-
-// Bits of flagsField.
-const (
-	exitingFlag = 0x04 // PF_EXITING
-	forkedFlag  = 0x40 // PF_FORKNOEXEC
-)
-
-func file(pid int, name string) string { return "/proc/" + strconv.Itoa(pid) + "/" + name }
-
-// fields returns the numbers in the state of a process. All are 0 after it was reaped.
-func (p Process) fields() [exitCodeField + 1]uint64 {
-	const firstAfterName = 3
-	var values [exitCodeField + 1]uint64
-	stat, _ := os.ReadFile(file(p.PID, "stat"))
-	for i, word := range strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:])) {
-		if i += firstAfterName; i < len(values) {
-			values[i], _ = strconv.ParseUint(word, 10, 64)
-		}
-	}
-	if !ours() || values[startField] != p.Start {
-		clear(values[:])
-	}
-	return values
-}
-
-// Forked reports whether p still runs the program of the process that created it, as a subshell does.
-func (p Process) Forked() bool { return p.fields()[flagsField]&forkedFlag != 0 }
-
-// Ignores reports whether p ignores a signal.
-func (p Process) Ignores(sig syscall.Signal) bool { return p.fields()[ignoredField]&(1<<(sig-1)) != 0 }
 
 // ReadsNull reports whether the standard input of p is /dev/null.
 func (p Process) ReadsNull() bool {
@@ -120,4 +82,35 @@ func writeTo(pid, fd int, text []byte) (int, error) {
 		return len(text), unix.Sendto(fd, text, unix.MSG_DONTWAIT|unix.MSG_NOSIGNAL, nil)
 	}
 	return 0, errors.ErrUnsupported
+}
+
+// Arguments returns the command line of a process, or its short name if that is hidden.
+func Arguments(pid int) []string {
+	if !ours() {
+		return nil
+	}
+	if args, err := os.ReadFile(file(pid, "cmdline")); err == nil && len(args) > 0 {
+		return strings.Split(strings.TrimRight(string(args), "\x00"), "\x00")
+	}
+	return []string{shortName(pid)}
+}
+
+// Executable returns the path of the program that a process runs, or "" if it is hidden.
+func Executable(pid int) string {
+	path, _ := os.Readlink(file(pid, "exe"))
+	return strings.TrimSuffix(path, " (deleted)")
+}
+
+// Environment returns the variables that a process started with, each followed by NUL. It is empty if they are hidden.
+func Environment(pid int) string {
+	env, _ := os.ReadFile(file(pid, "environ"))
+	return string(env)
+}
+
+// StatStderr describes the standard error of a process. The error is ErrUnsupported if the system never shows it.
+func StatStderr(pid int) (os.FileInfo, error) {
+	if !ours() {
+		return nil, errForeign()
+	}
+	return os.Stat(file(pid, "fd/2"))
 }

@@ -1,3 +1,5 @@
+//go:build !portable
+
 package proc
 
 import (
@@ -11,6 +13,9 @@ import (
 
 	"golang.org/x/sys/unix"
 )
+
+// Subreapers reports whether a process can adopt the orphans among its descendants on this system.
+const Subreapers = true
 
 // Family returns a list that contains the roots and their descendants, and may contain other processes. Like List, it can
 // miss processes that start meanwhile. Unlike List, it does not get slower with each process of the machine.
@@ -113,6 +118,14 @@ func Children(thread int) ([]int, error) {
 	// After a look into /proc/self/task/THREAD, the kernel needs up to 5 ms more to remove this process.
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/task/%[1]d/children", thread))
 	return parseChildren(string(text)), err
+}
+
+// ChildLookup returns a function like Children, for many calls within a moment.
+func ChildLookup() func(pid int) []int {
+	return func(pid int) []int {
+		children, _ := Children(pid)
+		return children
+	}
 }
 
 // parseChildren returns the processes in a list of children. gVisor also lists the threads of each child there.

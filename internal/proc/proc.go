@@ -6,6 +6,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 )
 
 // Process is a process as the kernel shows it.
@@ -15,8 +16,11 @@ type Process struct {
 	Zombie          bool   // ended, but not reaped
 	Stopped         bool   // by a signal or a debugger
 	Executing       bool   // it is loading a program, and shows neither arguments nor environment yet
-	Start           uint64 // in the kernel's clock ticks after boot
+	Start           uint64 // in ticks: after boot on Linux, after 1970 on macOS. 0 if it is unknown
 }
+
+// tick is the unit of Process.Start. The kernel of each Linux port of Go uses it in /proc.
+const tick = time.Second / 100
 
 // Descendants returns the processes of list that descend from root, without root. It skips the
 // descendants of a process for which leave returns true, but not the process.
@@ -112,4 +116,14 @@ func Ancestors(pid int) (pids []int) {
 		pid = p.PPID
 		pids = append(pids, pid)
 	}
+}
+
+// Command returns the command line of a process, or its short name if the command line is
+// hidden or empty.
+func Command(pid int) string { return strings.Join(Arguments(pid), " ") }
+
+// Name returns the part of a process's command line that anybody may read.
+func Name(pid int) string {
+	name, _, _ := strings.Cut(Program(Arguments(pid)), ": ") // "postgres: user database host"
+	return name
 }

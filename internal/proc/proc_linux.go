@@ -8,8 +8,11 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/dlock/dlock/internal/boottime"
 )
 
 // errForeign returns the error for a /proc that is missing, or whose numbers are those of other processes.
@@ -121,25 +124,52 @@ func parseStat(pid int, stat []byte) (Process, error) {
 	}, nil
 }
 
-// Command returns the command line of a process, or its short name if the command line is
-// hidden or empty.
-func Command(pid int) string { return strings.Join(arguments(pid), " ") }
+// Now returns the Start of a process that starts at this moment.
+func Now() uint64 { return uint64(boottime.Now()) / uint64(tick) }
 
-// Name returns the part of a process's command line that anybody may read.
-func Name(pid int) string {
-	name, _, _ := strings.Cut(Program(arguments(pid)), ": ") // "postgres: user database host"
-	return name
+// Fields of /proc/PID/stat, as proc_pid_stat(5) numbers them.
+const (
+	flagsField    = 9
+	startField    = 22
+	ignoredField  = 33
+	exitCodeField = 52
+)
+
+// Bits of flagsField.
+const (
+	exitingFlag = 0x04 // PF_EXITING
+	forkedFlag  = 0x40 // PF_FORKNOEXEC
+)
+
+func file(pid int, name string) string { return "/proc/" + strconv.Itoa(pid) + "/" + name }
+
+// fields returns the numbers in the state of a process. All are 0 after it was reaped.
+func (p Process) fields() [exitCodeField + 1]uint64 {
+	const firstAfterName = 3
+	var values [exitCodeField + 1]uint64
+	stat, _ := os.ReadFile(file(p.PID, "stat"))
+	for i, word := range strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:])) {
+		if i += firstAfterName; i < len(values) {
+			values[i], _ = strconv.ParseUint(word, 10, 64)
+		}
+	}
+	if !ours() || values[startField] != p.Start {
+		clear(values[:])
+	}
+	return values
 }
 
-// arguments returns the command line of a process.
-func arguments(pid int) []string {
+// Forked reports whether p still runs the program of the process that created it, as a subshell does.
+func (p Process) Forked() bool { return p.fields()[flagsField]&forkedFlag != 0 }
+
+// Ignores reports whether p ignores a signal.
+func (p Process) Ignores(sig syscall.Signal) bool { return p.fields()[ignoredField]&(1<<(sig-1)) != 0 }
+
+// shortName returns the beginning of the name of a process's program.
+func shortName(pid int) string {
 	if !ours() {
-		return nil
+		return ""
 	}
-	dir := "/proc/" + strconv.Itoa(pid)
-	if args, err := os.ReadFile(dir + "/cmdline"); err == nil && len(args) > 0 {
-		return strings.Split(strings.TrimRight(string(args), "\x00"), "\x00")
-	}
-	comm, _ := os.ReadFile(dir + "/comm")
-	return []string{strings.TrimSpace(string(comm))}
+	comm, _ := os.ReadFile(file(pid, "comm"))
+	return strings.TrimSpace(string(comm))
 }

@@ -74,23 +74,6 @@ func TestParseStatRefusesNoise(t *testing.T) {
 	}
 }
 
-func TestListShowsThisProcess(t *testing.T) {
-	list, err := List()
-	if err != nil {
-		t.Fatal(err)
-	}
-	self, err := Get(os.Getpid())
-	if err != nil {
-		t.Fatal(err)
-	}
-	if !slices.Contains(list, self) {
-		t.Errorf("List lacks %+v", self)
-	}
-	if self.PPID != os.Getppid() {
-		t.Errorf("PPID = %d, want %d", self.PPID, os.Getppid())
-	}
-}
-
 func TestDescendants(t *testing.T) {
 	list := []Process{{PID: 2, PPID: 1}, {PID: 3, PPID: 2}, {PID: 4, PPID: 3}, {PID: 5, PPID: 1}, {PID: 6, PPID: 9}}
 	var got []int

@@ -71,8 +71,11 @@ func jobURL(env func(string) string) string {
 
 // SameProcess reports whether a and b describe the same process. The kernel reuses process IDs.
 func SameProcess(a, b backend.Owner) bool {
-	return a.BootID == b.BootID && a.PIDNS == b.PIDNS && a.PID == b.PID && a.Start == b.Start
+	return a.BootID == b.BootID && a.PIDNS == b.PIDNS && a.PID == b.PID && sameStart(a.Start, b.Start)
 }
+
+// sameStart reports whether two starts may be those of one process. On macOS, releases up to 0.4.0 store none.
+func sameStart(a, b uint64) bool { return a == b || a == 0 || b == 0 }
 
 // Parent finds a dlock run that started this process, directly or indirectly, among the holders. Waiting for
 // it would never end. A script that has become this process through exec counts too.
@@ -120,7 +123,7 @@ func StateOf(o backend.Owner) State {
 	}
 	p, err := proc.Get(o.PID)
 	switch {
-	case ours && (errors.Is(err, fs.ErrNotExist) && isGone(o.PID) || err == nil && (p.Start != o.Start || p.Zombie)):
+	case ours && (errors.Is(err, fs.ErrNotExist) && isGone(o.PID) || err == nil && (!sameStart(p.Start, o.Start) || p.Zombie)):
 		return Ended
 	case err != nil:
 		return Unknown // another program may have passed the lock on to a child process

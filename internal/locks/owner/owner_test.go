@@ -1,6 +1,10 @@
 package owner
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/dlock/dlock/backend"
+)
 
 func TestJobURL(t *testing.T) {
 	for _, c := range []struct {
@@ -17,5 +21,15 @@ func TestJobURL(t *testing.T) {
 		if got := jobURL(func(name string) string { return c.env[name] }); got != c.want {
 			t.Errorf("%v: %q, want %q", c.env, got, c.want)
 		}
+	}
+}
+
+// On macOS, releases up to 0.4.0 store no start.
+func TestHolderWithoutAStartHasNotEnded(t *testing.T) {
+	self := Self(backend.Run, nil, "")
+	old := self
+	old.Start = 0
+	if StateOf(old) == Ended || !SameProcess(self, old) {
+		t.Errorf("%+v does not count as this process", old)
 	}
 }

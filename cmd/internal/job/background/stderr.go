@@ -1,9 +1,10 @@
 package background
 
 import (
-	"fmt"
+	"errors"
 	"io"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
@@ -16,12 +17,15 @@ import (
 // SIGKILL.
 func (l *Link) Stderr(grace time.Duration) io.Writer {
 	s := &stderr{link: l}
-	if !s.isCurrent(os.Stderr) {
+	inUse := s.isCurrent
+	if _, err := proc.StatStderr(l.Process.PID); errors.Is(err, errors.ErrUnsupported) {
+		inUse = l.guessUse()
+	} else if !inUse(os.Stderr) {
 		return s
 	}
 	if fd, err := unix.FcntlInt(2, unix.F_DUPFD_CLOEXEC, 0); err == nil {
 		s.shared = os.NewFile(uintptr(fd), "standard error")
-		go s.dropShared(grace)
+		go s.dropShared(inUse, grace)
 	}
 	return s
 }
@@ -38,15 +42,37 @@ type stderr struct {
 // isCurrent reports whether f is the standard error of the process.
 func (s *stderr) isCurrent(f *os.File) bool {
 	ours, err := f.Stat()
-	theirs, err2 := os.Stat(fmt.Sprintf("/proc/%d/fd/2", s.link.Process.PID))
+	theirs, err2 := proc.StatStderr(s.link.Process.PID)
 	return err == nil && err2 == nil && os.SameFile(ours, theirs)
+}
+
+// guessUse returns a substitute for isCurrent, for a system that hides the files of other processes. It assumes that the
+// process uses our standard error while it lives. A pipe counts only while the process visibly goes on: in
+// $(dlock acquire … 2>&1), it waits until we close that pipe.
+func (l *Link) guessUse() func(*os.File) bool {
+	const looks, pause = 10, 50 * time.Millisecond // a script has no child between two steps
+	pid := l.Process.PID
+	command, children := proc.Command(pid), proc.ChildLookup()(pid)
+	isNew := func(child int) bool { return !slices.Contains(children, child) }
+	return func(f *os.File) bool {
+		if info, err := f.Stat(); err == nil && info.Mode()&(os.ModeNamedPipe|os.ModeSocket) == 0 {
+			return l.Alive()
+		}
+		for i := 0; i < looks && proc.Listable() && l.Alive(); i++ {
+			if proc.Command(pid) != command || slices.ContainsFunc(proc.ChildLookup()(pid), isNew) {
+				return true
+			}
+			time.Sleep(pause)
+		}
+		return false
+	}
 }
 
 // dropShared closes the copy soon after the process has closed its own, so that nobody waits for the end of a pipe. If the
 // process has ended after a message, more messages about its steps may follow within grace. The copy must not stay
 // longer: a reader such as tee may be one of the steps that keep the lock.
-func (s *stderr) dropShared(grace time.Duration) {
-	for s.isCurrent(s.shared) {
+func (s *stderr) dropShared(inUse func(*os.File) bool, grace time.Duration) {
+	for inUse(s.shared) {
 		time.Sleep(time.Second)
 	}
 	time.Sleep(time.Second) // the first message may be on its way
