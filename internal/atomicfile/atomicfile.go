@@ -1,4 +1,6 @@
 // Package atomicfile replaces files, so that readers see either the old or the new text.
+//
+// It never replaces the name of a file descriptor, such as /dev/stdout. It writes to that descriptor instead.
 package atomicfile
 
 import (
@@ -12,18 +14,38 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Check returns an error if Write cannot work.
+// Check returns an error if Write cannot work. Call it before inherited descriptors are made close-on-exec.
 func Check(path string) error {
 	if path == "" {
 		return errors.New("the file name is empty")
 	}
-	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
+	if d, found := FindDescriptor(path); found {
+		return d.check()
+	}
+	if isSpecial(path) {
 		return fmt.Errorf("%s is not a regular file", path)
 	}
-	if err := unix.Access(filepath.Dir(path), unix.W_OK|unix.X_OK); err != nil {
-		return &os.PathError{Op: "write to", Path: filepath.Dir(path), Err: err}
+	return writable(filepath.Dir(path), unix.W_OK|unix.X_OK)
+}
+
+func isSpecial(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && !info.Mode().IsRegular()
+}
+
+func writable(path string, mode uint32) error {
+	if err := unix.Access(path, mode); err != nil {
+		return &os.PathError{Op: "write to", Path: path, Err: err}
 	}
 	return nil
+}
+
+// Remove removes a file that Write would replace. It leaves devices and the names of descriptors alone.
+func Remove(path string) error {
+	if _, found := FindDescriptor(path); found || isSpecial(path) {
+		return nil
+	}
+	return os.Remove(path)
 }
 
 // Write replaces the file atomically. It keeps the permissions of a file of this user.
@@ -36,11 +58,17 @@ func Write(path string, text []byte) error {
 
 // Stream is like Write, for a text that need not fit into memory.
 func Stream(path string, write func(io.Writer) error) error {
+	if d, found := FindDescriptor(path); found {
+		return d.stream(write)
+	}
 	return replace(path, func(temp string) error { return create(temp, path, write) })
 }
 
 // WritePrivate is like Write, but only this user may read the file, and the text survives a reboot.
 func WritePrivate(path string, text []byte) error {
+	if _, found := FindDescriptor(path); found {
+		return Write(path, text)
+	}
 	err := replace(path, func(temp string) error {
 		f, err := os.OpenFile(temp, newFile, 0o600)
 		if err != nil {

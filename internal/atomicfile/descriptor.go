@@ -1,0 +1,103 @@
+package atomicfile
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+
+	"golang.org/x/sys/unix"
+)
+
+// Descriptor is a file descriptor that a path names, as /dev/stdout, /dev/fd/3 and /proc/1/fd/1 do.
+type Descriptor struct {
+	Number int
+	Own    bool // it belongs to this process
+	path   string
+}
+
+// maxLinks is the number of symbolic links that Linux follows.
+const maxLinks = 40
+
+// FindDescriptor returns the descriptor that path names, directly or through symbolic links. It need not be open.
+func FindDescriptor(path string) (Descriptor, bool) {
+	next := path
+	if cwd, err := os.Getwd(); err == nil && !filepath.IsAbs(path) {
+		next = cwd + "/" + path
+	}
+	for range maxLinks {
+		dir, name := filepath.Split(next) // filepath.Dir would remove "link/.."
+		if resolved, err := filepath.EvalSymlinks(dir); err == nil {
+			dir = resolved
+		}
+		if number, err := strconv.ParseUint(name, 10, 31); err == nil {
+			if lists, own := listsDescriptors(filepath.Clean(dir)); lists {
+				return Descriptor{Number: int(number), Own: own, path: path}, true
+			}
+		}
+		target, err := os.Readlink(next)
+		if err != nil {
+			break
+		}
+		if !filepath.IsAbs(target) {
+			target = dir + "/" + target
+		}
+		next = target
+	}
+	return Descriptor{}, false
+}
+
+// listsDescriptors reports whether dir lists the descriptors of a process, and whether that is this process.
+// It goes by the name, since /dev/stdout also exists where /proc is not mounted.
+func listsDescriptors(dir string) (lists, own bool) {
+	match := regexp.MustCompile(`^/(?:dev|proc/(?:self|thread-self|(\d+))(?:/task/\d+)?)/fd$`).FindStringSubmatch(dir)
+	if match == nil {
+		return false, false
+	}
+	self, _ := os.Readlink("/proc/self") // differs from the PID if /proc belongs to another namespace
+	return true, match[1] == "" || match[1] == self
+}
+
+// inherited reports whether this process got fd from its parent, and may write to it. The files that it has opened
+// itself are close-on-exec.
+func inherited(fd int) bool {
+	mode, err := unix.FcntlInt(uintptr(fd), unix.F_GETFL, 0)
+	flags, _ := unix.FcntlInt(uintptr(fd), unix.F_GETFD, 0)
+	return err == nil && mode&unix.O_ACCMODE != unix.O_RDONLY && flags&unix.FD_CLOEXEC == 0
+}
+
+func (d Descriptor) check() error {
+	switch {
+	case !d.Own:
+		return writable(d.path, unix.W_OK)
+	case d.Number == unix.Stdin:
+		return fmt.Errorf("%s is standard input", d.path)
+	case !inherited(d.Number):
+		return fmt.Errorf("%s is not an open file descriptor for writing", d.path)
+	}
+	return nil
+}
+
+// Open returns a file that adds to what the descriptor has received. Closing it leaves the descriptor open.
+func (d Descriptor) Open() (*os.File, error) {
+	if !d.Own {
+		return os.OpenFile(d.path, os.O_WRONLY|os.O_APPEND|unix.O_NOCTTY, 0)
+	}
+	// Opening the path would lose the offset in a file, and fail for a socket such as the journal's.
+	fd, err := unix.FcntlInt(uintptr(d.Number), unix.F_DUPFD_CLOEXEC, unix.Stderr+1)
+	if err != nil {
+		return nil, &os.PathError{Op: "write to", Path: d.path, Err: err}
+	}
+	return os.NewFile(uintptr(fd), d.path), nil
+}
+
+func (d Descriptor) stream(write func(io.Writer) error) error {
+	f, err := d.Open()
+	if err != nil {
+		return err
+	}
+	return errors.Join(write(f), f.Close())
+}
