@@ -79,9 +79,33 @@ func (w *guardProcess) startCleanup() {
 	if !w.orders.tree {
 		stderr = w.files[0]
 	}
+	for range cleanupStarts {
+		if forkCleanup(path, input, stderr) {
+			return
+		}
+	}
+}
+
+// cleanupStarts limits how often a cleanup process is started if it dies at once.
+const cleanupStarts = 5
+
+// forkCleanup starts a cleanup process. It returns false if that has died before it could ignore signals, and so before
+// it has read its input. A Go program cannot inherit an ignored or blocked SIGTERM.
+func forkCleanup(path string, input, stderr int) (started bool) {
+	ours, theirs, err := socketPair()
+	if err != nil {
+		return false
+	}
+	defer unix.Close(ours)
 	_, _ = syscall.ForkExec(path, []string{cleanupName}, &syscall.ProcAttr{
-		Files: []uintptr{uintptr(input), parentFD, uintptr(stderr)}, Sys: &syscall.SysProcAttr{Setsid: true},
+		Files: []uintptr{uintptr(input), uintptr(theirs), uintptr(stderr)}, Sys: &syscall.SysProcAttr{Setsid: true},
 	})
+	unix.Close(theirs)
+	for {
+		if n, err := unix.Read(ours, make([]byte, 1)); err != unix.EINTR {
+			return n > 0
+		}
+	}
 }
 
 // A supervisor sends SIGTERM to the remaining processes of a service whose main process has died. That must not end the
@@ -89,5 +113,6 @@ func (w *guardProcess) startCleanup() {
 func init() {
 	if IsCleanup() {
 		signal.Ignore(append([]os.Signal{unix.SIGPIPE}, endingSignals...)...)
+		_, _ = unix.Write(unix.Stdout, []byte("\n")) // for forkCleanup
 	}
 }

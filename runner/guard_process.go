@@ -55,7 +55,9 @@ func guardMain() (isGuard bool) {
 // protect lets this process kill in time on an overloaded machine, too. It runs once the command has started. While dlock
 // waits, the guard process keeps its memory, so that it is quick when the lock arrives.
 func protect() {
-	runFirst()
+	if !filtered() {
+		runFirst()
+	}
 	avoidOOMKiller()
 }
 

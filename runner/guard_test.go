@@ -91,7 +91,7 @@ func TestGuardRunsFirst(t *testing.T) {
 	r := newRun(t, "", "sleep", "300")
 	r.begin()
 	guard := r.awaitGuard(0)
-	if os.Getuid() == 0 {
+	if os.Getuid() == 0 && !filtered() {
 		eventually(t, "the highest priority", func() bool {
 			own, _ := unix.Getpriority(unix.PRIO_PROCESS, guard.PID) // the system call returns 20 less the niceness
 			session, err := os.ReadFile(procDir(guard.PID) + "/autogroup")

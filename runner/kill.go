@@ -66,7 +66,7 @@ func killProcess(p proc.Process) (permitted bool) {
 	}
 	defer h.release()
 	err := h.signal(unix.SIGKILL)
-	if err == nil && p.PID > 0 {
+	if err == nil && p.PID > 0 && !filtered() {
 		_ = unix.Setpriority(unix.PRIO_PROCESS, p.PID, -20)
 	}
 	return !errors.Is(err, unix.EPERM)
