@@ -2,6 +2,7 @@ package session
 
 import (
 	"encoding/json"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -44,7 +45,13 @@ func (l Locks) environ(env []string, run string) []string {
 		key, _, _ := strings.Cut(v, "=")
 		return slices.ContainsFunc(own, func(o string) bool { return strings.HasPrefix(o, key+"=") })
 	})
-	return append(env, own...)
+	return append(slices.DeleteFunc(env, reservesWatchdog), own...)
+}
+
+// reservesWatchdog reports whether a variable says that only this process may feed systemd's watchdog. Without it,
+// the command does so (sd_watchdog_enabled(3)).
+func reservesWatchdog(variable string) bool {
+	return variable == "WATCHDOG_PID="+strconv.Itoa(os.Getpid())
 }
 
 // addHeld returns the DLOCK_HELD of env with more entries.
