@@ -148,7 +148,7 @@ func refusePrivateTmp(path string) error {
 }
 
 // privateTmp is a result of dir.privateTo.
-const privateTmp = "this systemd service (PrivateTmp)"
+const privateTmp = "this systemd service (PrivateTmp or DynamicUser)"
 
 // keepFromCleaner keeps systemd-tmpfiles from removing old files while d is open. It skips a locked directory.
 func (b *Backend) keepFromCleaner(d *dir) {

@@ -60,7 +60,8 @@ func (s *stored) fromLater() bool { return s.Written > s.now }
 // unknown, or if the times of holders count from another moment. A guess could let a second holder in.
 func (s *stored) beforeReboot(boot string) (bool, error) {
 	if boot == "" && boottime.NamesBoots {
-		return false, unavailable("cannot distinguish this boot from others, since /proc/sys/kernel/random/boot_id is unreadable")
+		return false, unavailable("cannot distinguish this boot from others, since /proc/sys/kernel/random/boot_id is unreadable; " +
+			"mount /proc, or set ProcSubset=all in a systemd unit")
 	}
 	current, _, _ := strings.Cut(boot, boottime.Apart)
 	recorded, _, _ := strings.Cut(s.Boot, boottime.Apart)

@@ -74,7 +74,7 @@ func (b *Backend) inspect(ctx context.Context, name string, kernel kernelLocks) 
 		status = s.Status(name, s.now)
 		status.Waiters, _ = l.readWaiters(s)
 		if s.problem != nil {
-			status.Problems = append(status.Problems, s.problem.Error())
+			status.Problems = append(status.Problems, s.problem.Error()+"; the next run of this lock repairs it")
 		}
 		if p, err := l.readPeriod(); err != nil {
 			status.Problems = append(status.Problems, err.Error())

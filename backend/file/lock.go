@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/text"
 )
 
 // lock is one lock name with its open directories.
@@ -28,10 +29,27 @@ func (b *Backend) open(name string) (*lock, error) { return b.openLock(name, fal
 // create opens a lock, and creates its directories if they are missing.
 func (b *Backend) create(name string) (*lock, error) {
 	for tries := 1; ; tries++ {
-		if l, err := b.openLock(name, true); !errors.Is(err, fs.ErrNotExist) || tries == maxRemovals {
+		l, err := b.openLock(name, true)
+		if err == nil && unix.Access(l.state.Name(), unix.W_OK) == unix.EROFS {
+			l.close()
+			err = failed("lock directory", &fs.PathError{Op: "write to", Path: b.opts.Dir, Err: unix.EROFS})
+		}
+		if errors.Is(err, unix.EROFS) {
+			return nil, fmt.Errorf("%w; %s", err, b.readOnlyRemedy())
+		}
+		if !errors.Is(err, fs.ErrNotExist) || tries == maxRemovals {
 			return l, err
 		}
 	}
+}
+
+// readOnlyRemedy says how a sandbox such as systemd's ProtectSystem can use the lock directory.
+func (b *Backend) readOnlyRemedy() string {
+	setting := "ReadWritePaths=" + text.ShellQuote(b.opts.Dir)
+	if isMissing(b.opts.Dir) { // systemd would not start the unit
+		return "create the directory, and in a systemd unit add " + setting
+	}
+	return "in a systemd unit, add " + setting
 }
 
 // maxRemovals is how often in a row Forget may remove the files of a lock while a request opens them.

@@ -1,7 +1,6 @@
 package file
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -41,12 +40,12 @@ func (p period) record() backend.PeriodRecord {
 	return r
 }
 
-// readPeriod reads the period file. One that is missing is empty. So is one with only zeros or nothing, which a power
-// failure leaves if it comes before the flush, and so before the job. The caller has the mutex.
+// readPeriod reads the period file. One that was never written is empty, since the job starts only after the flush.
+// The caller has the mutex.
 func (l *lock) readPeriod() (p period, err error) {
 	data, err := l.read(periodName)
 	switch {
-	case errors.Is(err, fs.ErrNotExist), err == nil && len(bytes.Trim(data, "\x00")) == 0:
+	case neverWritten(data, err):
 		return period{}, nil
 	case err != nil:
 		return period{}, err

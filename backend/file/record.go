@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"slices"
 	"strings"
@@ -116,11 +115,11 @@ func (l *lock) load() (*stored, error) {
 	return s, nil
 }
 
-// readRecord reads a record file. A missing file is an empty record. The error is errDamaged for a file
+// readRecord reads a record file. One that was never written is an empty record. The error is errDamaged for a file
 // that dlock has not written completely.
 func (l *lock) readRecord(name string) (*stored, error) {
 	data, err := l.read(name)
-	if errors.Is(err, fs.ErrNotExist) {
+	if neverWritten(data, err) {
 		return &stored{}, nil
 	}
 	if err != nil {

@@ -1,6 +1,7 @@
 package file
 
 import (
+	"bytes"
 	"errors"
 	"io"
 	"io/fs"
@@ -61,6 +62,12 @@ func (l *lock) read(name string) ([]byte, error) {
 		return nil, failed("record", err)
 	}
 	return data, nil
+}
+
+// neverWritten reports whether the result of read shows a file that is missing, or has only zeros or nothing. A power
+// failure leaves such a file if it comes before the first content has reached the disk.
+func neverWritten(data []byte, err error) bool {
+	return errors.Is(err, fs.ErrNotExist) || (err == nil && len(bytes.Trim(data, "\x00")) == 0)
 }
 
 // replace writes the spare file, and then the two files exchange their names. So a process that is killed leaves

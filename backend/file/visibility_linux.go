@@ -35,7 +35,7 @@ func (d *dir) privateTo() string {
 		return "processes in the same chroot" // the mount is outside of it
 	case m.kind == "overlay", container && m.point == "/":
 		return "this container"
-	case strings.Contains(m.root, "/systemd-private-"):
+	case m.isPrivateTmp(!container && isDynamicUser(os.Geteuid())):
 		return privateTmp
 	case strings.Contains(m.root, "~empty-dir/"), m.kind == "tmpfs" && (container || users != firstUsers):
 		return "this container or pod"
@@ -79,6 +79,19 @@ type mount struct {
 	point string
 	kind  string // of the file system
 }
+
+// isPrivateTmp reports whether systemd has mounted m for a single service. Since version 257, DynamicUser gets the
+// directory "var-tmp" of a new tmpfs. Another tmpfs may be the host's, but a dynamic user never sees that one.
+func (m mount) isPrivateTmp(dynamicUser bool) bool {
+	if strings.Contains(m.root, "/systemd-private-") {
+		return true
+	}
+	inMemory := m.kind == "tmpfs" && m.point == accountBase
+	return inMemory && (m.root == "/var-tmp" || dynamicUser)
+}
+
+// isDynamicUser reports whether systemd reserves uid for DynamicUser (systemd.exec(5)).
+func isDynamicUser(uid int) bool { return 61184 <= uid && uid <= 65519 }
 
 func findMount(mountinfo, id string) (m mount, found bool) {
 	for line := range strings.Lines(mountinfo) {
