@@ -104,11 +104,13 @@ func (j *ciJob) finish() error {
 
 // cancel signals the processes of the job. It calls meanwhile before the second one gets its signal.
 func (j *ciJob) cancel(meanwhile func()) {
-	job, err := proc.Family(j.shell.Process.Pid)
+	shell, err := proc.Get(j.shell.Process.Pid)
 	if err != nil {
 		j.t.Fatal(err)
 	}
-	for i, pid := range j.order(job, j.shell.Process.Pid) {
+	family, _ := proc.Family(shell.PID) // it may contain all processes of the machine
+	job := append(proc.Descendants(family, shell.PID, nil), shell)
+	for i, pid := range j.order(job, shell.PID) {
 		ended := func() bool { p, err := proc.Get(pid); return err != nil || p.Zombie }
 		if !ended() {
 			_ = syscall.Kill(pid, j.signal)
