@@ -2,6 +2,7 @@ package file
 
 import (
 	"errors"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"testing"
@@ -28,6 +29,9 @@ func editRecords(t *testing.T, b *Backend, edit func(*stored)) {
 	for _, name := range []string{recordName, spareName} {
 		path := filepath.Join(b.opts.Dir, "j"+stateSuffix, name)
 		data, err := os.ReadFile(path)
+		if name == spareName && errors.Is(err, fs.ErrNotExist) {
+			continue // only a system that can exchange names keeps one
+		}
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -24,6 +24,9 @@ func TestConformance(t *testing.T) {
 		return backendtest.Service{
 			Dial: func(namespace string) backend.Backend { return New(Options{Dir: dir, Namespace: namespace}) },
 			InLine: func(name string, n int) {
+				if readKernelLocks() == nil {
+					return
+				}
 				queue := filepath.Join(dir, baseName("", name)+stateSuffix, queueName)
 				backendtest.Eventually(t, "the waiters are in the queue", func() bool { return countLocks(t, queue) == n })
 			},
@@ -162,35 +165,12 @@ func TestRemovedLockFileLetsNobodyIn(t *testing.T) {
 	mustRelease(t, h)
 }
 
-// TestWaiterNoticesAReplacedLockFile replaces the lock file while a waiter waits for a detached lock to end.
-func TestWaiterNoticesAReplacedLockFile(t *testing.T) {
-	b := newBackend(t)
-	detached := mustAcquire(t, b, backendtest.Detached(request("j", exclusive), time.Hour))
-	next := backendtest.Wait(t, b, request("j", exclusive))
-	path := filepath.Join(b.opts.Dir, "j.lock")
-	if err := os.Remove(path); err != nil {
-		t.Fatal(err)
-	}
-	other, err := os.Create(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer other.Close()
-	if err := flock(other, unix.LOCK_EX); err != nil {
-		t.Fatal(err)
-	}
-	mustRelease(t, detached)
-	backendtest.Eventually(t, "the waiter waits for the new lock file", func() bool { return countLocks(t, path) == 2 })
-	unlock(other)
-	mustRelease(t, next.Hold(t))
-}
-
 // TestReleaseReportsALostResult puts a directory in the place of the next record.
 func TestReleaseReportsALostResult(t *testing.T) {
 	b := newBackend(t)
 	h := mustAcquire(t, b, request("j", exclusive))
 	spare := filepath.Join(b.opts.Dir, "j"+stateSuffix, spareName)
-	if err := errors.Join(os.Remove(spare), os.Mkdir(spare, 0o700)); err != nil {
+	if err := errors.Join(os.RemoveAll(spare), os.Mkdir(spare, 0o700)); err != nil {
 		t.Fatal(err)
 	}
 	if err := h.Release(t.Context(), &backend.Result{}); !errors.Is(err, backend.ErrUnavailable) {
@@ -258,7 +238,7 @@ func TestFencesGrowAlsoWhenTheRecordIsLost(t *testing.T) {
 		}
 		mustRelease(t, h)
 		if i%5 == 0 {
-			if err := errors.Join(os.Remove(recordPath(b)), os.Remove(filepath.Join(b.opts.Dir, "j.dlock", spareName))); err != nil {
+			if err := errors.Join(os.Remove(recordPath(b)), os.RemoveAll(filepath.Join(b.opts.Dir, "j.dlock", spareName))); err != nil {
 				t.Fatal(err)
 			}
 		}

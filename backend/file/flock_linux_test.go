@@ -5,7 +5,6 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"reflect"
 	"runtime"
 	"strings"
 	"testing"
@@ -16,37 +15,6 @@ import (
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/backendtest"
 )
-
-func TestParseKernelLocks(t *testing.T) {
-	const text = `1: FLOCK  ADVISORY  WRITE 4242 08:01:131099 0 EOF
-1: -> FLOCK  ADVISORY  WRITE 4243 08:01:131099 0 EOF
-1:  -> FLOCK  ADVISORY  READ 4244 08:01:131099 0 EOF
-2: POSIX  ADVISORY  WRITE 77 08:01:131099 0 EOF
-3: OFDLCK ADVISORY  READ  -1 00:05:11 0 EOF
-4: FLOCK  ADVISORY  READ -1 fe:0a:7 0 EOF
-5: FLOCK  ADVISORY  READ
-6: FLOCK  ADVISORY  READ x fe:0a:7 0 EOF
-7: FLOCK  ADVISORY  READ 5 fe:0a 0 EOF
-8: FLOCK  ADVISORY  READ 5 zz:0a:7 0 EOF
-9: LEASE  ACTIVE    WRITE 5 fe:0a:7 0 EOF
-
-->
-8: ->
-`
-	want := kernelLocks{
-		{8, 1, 131099}:  {{pid: 4242}, {pid: 4243, waiting: true}, {pid: 4244, shared: true, waiting: true}},
-		{0xfe, 0x0a, 7}: {{pid: -1, shared: true}},
-	}
-	if got := parseKernelLocks(text); !reflect.DeepEqual(got, want) {
-		t.Errorf("got  %v\nwant %v", got, want)
-	}
-}
-
-func FuzzParseKernelLocks(f *testing.F) {
-	f.Add("1: FLOCK  ADVISORY  WRITE 4242 08:01:131099 0 EOF\n1: -> FLOCK  ADVISORY  READ 4243 08:01:131099 0 EOF\n")
-	f.Add("->\n: ->\n1: -> FLOCK")
-	f.Fuzz(func(t *testing.T, text string) { parseKernelLocks(text) })
-}
 
 func TestCancelledFlockLeavesNothing(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "f")

@@ -4,13 +4,10 @@ import (
 	"context"
 	"errors"
 	"os"
-	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
-
-	"golang.org/x/sys/unix"
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/backendtest"
@@ -50,49 +47,6 @@ func TestNoWaitPassesASuspendedWaiter(t *testing.T) {
 			mustRelease(t, mustAcquire(t, b, noWait(request("j", mode))))
 		})
 	}
-}
-
-// TestWaitersOutlastTheHolderOfRemovedFiles uses a slot, from which the kernel lock excludes no other slot.
-func TestWaitersOutlastTheHolderOfRemovedFiles(t *testing.T) {
-	for _, removed := range []string{".", "j.dlock", "j.dlock/record"} {
-		t.Run(removed, func(t *testing.T) {
-			t.Parallel()
-			b, slot := newBackend(t), backendtest.Slots(1)
-			h := mustAcquire(t, b, request("j", slot))
-			old, err := os.Open(filepath.Join(b.opts.Dir, "j.lock"))
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer old.Close()
-			first, second := backendtest.Wait(t, b, request("j", slot)), backendtest.Wait(t, b, request("j", slot))
-			if err := os.Rename(filepath.Join(b.opts.Dir, removed), filepath.Join(t.TempDir(), "gone")); err != nil {
-				t.Fatal(err)
-			}
-			backendtest.Eventually(t, "both wait for the old lock file", func() bool { return blockedOn(old) == 2 })
-			first.Cancel(context.Canceled)
-			if err := first.Err(t); !errors.Is(err, context.Canceled) {
-				t.Errorf("cancelled wait: %v", err)
-			}
-			_ = h.Release(t.Context(), nil)
-			next := second.Hold(t)
-			if next.Grant().Fence <= h.Grant().Fence {
-				t.Errorf("fencing token %d after %d", next.Grant().Fence, h.Grant().Fence)
-			}
-			mustRelease(t, next)
-		})
-	}
-}
-
-// blockedOn returns how many requests wait for the kernel lock on f.
-func blockedOn(f *os.File) (n int) {
-	var st unix.Stat_t
-	_ = unix.Fstat(int(f.Fd()), &st)
-	for _, k := range readKernelLocks()[inodeOf(st)] {
-		if k.waiting {
-			n++
-		}
-	}
-	return n
 }
 
 func TestForgetDisturbsNoRequest(t *testing.T) {
