@@ -2,13 +2,14 @@ package zookeeper_test
 
 import (
 	"errors"
-	"os"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/zktest"
+	"github.com/dlock/dlock/backend/internal/testhelp/fullrun"
 	"github.com/dlock/dlock/internal/boottime"
 	"github.com/dlock/dlock/renew"
 )
@@ -42,13 +43,22 @@ func awaitRenewals(t *testing.T, k *renew.Keeper, n int) (lost error) {
 // 20 s. The lease of a holder that is connected to it must end before the leader lets the next one in.
 func TestFollowerCutOffFromItsLeader(t *testing.T) {
 	t.Parallel()
+	ensembles, rounds := 1, 2
+	if fullrun.Active() {
+		ensembles, rounds = 2, 50 // a round mostly waits, so two ensembles halve the time
+	}
+	var all sync.WaitGroup // subtests with t.Parallel would start only after all other tests
+	for range ensembles {
+		all.Go(func() { t.Run("ensemble", func(t *testing.T) { cutFollowerOff(t, rounds) }) })
+	}
+	all.Wait()
+}
+
+func cutFollowerOff(t *testing.T, rounds int) {
 	e := zktest.StartCuttable(t, 3, "syncLimit=40", "tickTime=500")
 	leader, follower := e.Leader(t), e.Follower(t)
 	direct := dial(t, leader.URL()+"/x")
-	rounds, ttl := 2, 6*time.Second
-	if os.Getenv("DLOCK_FULL") != "" {
-		rounds = 100
-	}
+	const ttl = 6 * time.Second
 	spare := 1 + rounds/20 // for rounds in which a busy machine ends the lease before the cut
 	for round := 0; round < rounds; round++ {
 		h := backendtest.MustAcquire(t, dial(t, follower.URL()+"/x"), exclusive(ttl))
