@@ -1,9 +1,11 @@
 # make build            the binary, ./dlock; its version names the commit, or VERSION
 # make package          Debian, RPM and Alpine packages for this machine, in dist/
 # make snapshot         all that a release would publish, in dist/, with goreleaser, whose build takes long
-# make check            the tests that need nothing but Go, for every save
+# make release          publishes the tag that is checked out; the GitHub workflow runs it
+# make check            go test ./...: the tests that need nothing but Go
 # make test             the tests with real lock servers; installs the Debian packages that are missing
 # make lint             go vet and staticcheck, builds for the other systems, and the Go API against each release
+# make vulnerabilities  govulncheck; needs the internet, or a copy of its database in VULNDB
 # make test-kubernetes  the tests with a Kubernetes API server; needs micromamba
 # make test-upgrade     today's dlock beside every release, on all services or BACKEND; needs the git history and micromamba
 # make test-versions    the conformance suite on all servers of tools/servers.txt, or on SERVERS; needs micromamba
@@ -36,7 +38,8 @@ export DLOCK_INTEGRATION = 1
 # With the same flags, tests and builds share their compiled packages.
 export GOFLAGS := -trimpath $(GOFLAGS)
 
-.PHONY: build package snapshot check test tests programs lint test-kubernetes test-upgrade test-versions record-release
+.PHONY: build package snapshot release lint vulnerabilities
+.PHONY: check test programs tests-installed tests-built tests-built-heavy test-kubernetes test-upgrade test-versions record-release
 .PHONY: full full-light full-heavy full-race full-race-heavy full-long full-searches
 .PHONY: torture torture-exclusion torture-survival faults long-run fuzz speed speed-queue speed-inspect speed-outage
 
@@ -51,7 +54,12 @@ GORELEASER = go tool -modfile=tools/goreleaser/go.mod goreleaser
 # An SBOM needs syft, an image needs Docker: only the release itself makes these.
 snapshot:
 	$(GORELEASER) check
-	$(GORELEASER) release --snapshot --clean --skip=sbom,docker
+	SNAPSHOT_VERSION=$(VERSION) $(GORELEASER) release --snapshot --clean --skip=sbom,docker
+
+release:
+	mkdir -p .bin
+	./tools/release-notes v$(VERSION) >.bin/notes.md
+	$(GORELEASER) release --clean --release-notes .bin/notes.md
 
 check:
 	DLOCK_INTEGRATION= go test ./...
@@ -61,7 +69,8 @@ TESTFLAGS = -vet=off -p 4 -parallel 8 -timeout 40m
 
 test:
 	./tools/install-deps test
-	$(MAKE) -j2 programs tests
+	$(MAKE) -j2 programs tests-installed
+	$(MAKE) -j2 tests-built tests-built-heavy
 
 # These packages build their servers. That takes minutes, but only once.
 BUILT_SERVERS = ./backend/backendtest/consultest ./backend/backendtest/s3test
@@ -82,9 +91,18 @@ FIRST = ./runner ./backend/mysql ./backend/redis ./backend/zookeeper ./backend/p
 LAST = ./backend/s3 ./backend/consul
 LIGHT = $(FIRST) $(filter-out $(FIRST) $(LAST) $(HEAVY) $(BUILT_SERVERS),$(PACKAGES)) $(LAST)
 
-tests:
-	go test $(TESTFLAGS) $(LIGHT)
-	go test $(TESTFLAGS) -p 1 $(HEAVY)
+# These tests of the heavy packages need a built server. They run last, so that the others do not wait for its build.
+ON_BUILT_SERVERS = ^TestConsul|^Test(Scripts|Services|Memory.*)$$/^(consul|s3)$$|^TestPages$$/docs/backends/consul
+
+tests-installed:
+	go test $(TESTFLAGS) $(filter-out $(LAST),$(LIGHT))
+	go test $(TESTFLAGS) -p 1 -skip '$(ON_BUILT_SERVERS)' $(HEAVY)
+
+tests-built:
+	go test $(TESTFLAGS) $(LAST)
+
+tests-built-heavy:
+	go test $(TESTFLAGS) -p 1 -run '$(ON_BUILT_SERVERS)' $(HEAVY)
 
 KUBERNETES = ./tools/with-server kubernetes-1.34
 IF_KUBERNETES = $(if $(filter kubernetes,$(BACKEND)),$(KUBERNETES))
@@ -131,7 +149,7 @@ full-light:
 full-heavy:
 	$(MAKE) -j2 --keep-going full-race-heavy full-long
 
-# ZooKeeper's tests start first, since they wait for 20 minutes.
+# ZooKeeper's tests start first, since they wait for 10 minutes.
 full-race:
 	$(RACE) -p 3 ./backend/zookeeper $(LIGHT) $(BUILT_SERVERS)
 
@@ -175,6 +193,9 @@ lint:
 	./tools/check-api
 	go vet -C tools/nfpm .
 	@test -z "$$(gofmt -l .)" || { gofmt -l .; echo 'gofmt would change these files'; exit 1; }
+
+vulnerabilities:
+	go run golang.org/x/vuln/cmd/govulncheck@v1.11.0 $(if $(VULNDB),-db $(VULNDB)) ./...
 
 fuzz:
 	./tools/fuzz $(FUZZTIME)

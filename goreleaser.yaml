@@ -1,4 +1,5 @@
 # What a release is made of. See docs/development/releasing.md. `make snapshot` tries it.
+# The release, the image and the formula go to the owner of GITHUB_REPOSITORY.
 version: 2
 project_name: dlock
 
@@ -27,7 +28,7 @@ archives:
       - {src: "completions/*", info: {owner: root, group: root, mtime: "{{ .CommitDate }}"}}
       - {src: README.md, info: {owner: root, group: root, mtime: "{{ .CommitDate }}"}}
       - {src: CHANGELOG.md, info: {owner: root, group: root, mtime: "{{ .CommitDate }}"}}
-      - {src: "docs/**/*.md", info: {owner: root, group: root, mtime: "{{ .CommitDate }}"}}
+      - {src: docs, info: {owner: root, group: root, mtime: "{{ .CommitDate }}"}}
       - {src: LICENSE, info: {owner: root, group: root, mtime: "{{ .CommitDate }}"}}
       - {src: .bin/licenses.txt, dst: licenses.txt, info: {owner: root, group: root, mtime: "{{ .CommitDate }}"}}
 
@@ -69,10 +70,13 @@ sboms:
   - artifacts: archive # by syft, which has to be there
 
 brews:
-  - repository: {owner: dlock, name: homebrew-tap, token: '{{ envOrDefault "HOMEBREW_TAP_TOKEN" "" }}'}
-    skip_upload: auto
+  - repository:
+      owner: '{{ envOrDefault "GITHUB_REPOSITORY" "dlock/dlock" | dir }}'
+      name: homebrew-tap
+      token: '{{ .Env.HOMEBREW_TAP_TOKEN }}' # goreleaser accepts no other form
+    skip_upload: '{{ if isEnvSet "HOMEBREW_TAP_TOKEN" }}auto{{ else }}true{{ end }}'
     directory: Formula
-    homepage: https://github.com/dlock/dlock
+    homepage: 'https://github.com/{{ envOrDefault "GITHUB_REPOSITORY" "dlock/dlock" }}'
     description: Run a command under a named lock
     license: Apache-2.0
     goarm: "7"
@@ -87,7 +91,7 @@ brews:
       assert_equal "locked", shell_output("#{bin}/dlock -b file://#{testpath}/locks run test -- echo locked").chomp
 
 dockers_v2:
-  - images: [ghcr.io/dlock/dlock]
+  - images: ['ghcr.io/{{ envOrDefault "GITHUB_REPOSITORY" "dlock/dlock" | tolower }}']
     tags:
       - "{{ .Version }}"
       - "{{ if not .Prerelease }}{{ .Major }}.{{ .Minor }}{{ end }}"
@@ -95,14 +99,16 @@ dockers_v2:
     platforms: [linux/amd64, linux/arm64, linux/arm/v7]
     extra_files: [LICENSE, .bin/licenses.txt]
     labels:
-      org.opencontainers.image.source: https://github.com/dlock/dlock
+      org.opencontainers.image.source: 'https://github.com/{{ envOrDefault "GITHUB_REPOSITORY" "dlock/dlock" }}'
       org.opencontainers.image.revision: "{{ .FullCommit }}"
       org.opencontainers.image.version: "{{ .Version }}"
       org.opencontainers.image.licenses: Apache-2.0
 
 snapshot:
-  version_template: "{{ incpatch .Version }}-dev"
+  version_template: '{{ envOrDefault "SNAPSHOT_VERSION" .Version }}'
 
 release:
-  github: {owner: dlock, name: dlock}
+  github:
+    owner: '{{ envOrDefault "GITHUB_REPOSITORY" "dlock/dlock" | dir }}'
+    name: '{{ envOrDefault "GITHUB_REPOSITORY" "dlock/dlock" | base }}'
   prerelease: auto

@@ -93,7 +93,7 @@ var elsewhere = []struct{ line, why string }{
 	{"make build", ".ci/run does it"},
 	{"make package", "TestPackageIsInstalled does it"},
 	{"go generate", "TestCheckedInFilesAreCurrent does it"},
-	{"go tool -modfile=tools/vale/go.mod", "the workflow does it: it builds for minutes"},
+	{"go test ./...", "it runs these tests"},
 }
 
 func withoutElsewhere(text string) string {

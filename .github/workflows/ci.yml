@@ -11,56 +11,40 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        command: [.ci/run, make full, make test-upgrade, make test-versions]
+        target: [test, full, test-upgrade, test-versions]
     runs-on: ubuntu-latest
     container:
       image: debian:bookworm
-      options: --privileged # the tests make hosts of their own, in namespaces
+      # The tests create namespaces, wait until orphans are reaped, and keep their servers' data in memory.
+      options: --privileged --init --shm-size=4g
     timeout-minutes: 180
     steps:
       - run: apt-get update && apt-get install -y --no-install-recommends bzip2 ca-certificates curl git make sudo
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
         with:
           fetch-depth: 0 # the tests build earlier releases
       - uses: mamba-org/setup-micromamba@v2
-        if: matrix.command != '.ci/run'
+        if: matrix.target != 'test'
         with:
           init-shell: none
-      - uses: actions/setup-go@v5
-        with:
-          go-version-file: go.mod
-      - uses: actions/cache@v4
+      - uses: ./.github/actions/go
+      - uses: actions/cache@v5
         with:
           path: ~/.cache/dlock-test # Consul, the S3 server and earlier releases, which take minutes to build
-          key: dlock-test-${{ matrix.command }}-${{ hashFiles('testscripts/servers/*/go.sum', 'testscripts/upgrade/releases.txt') }}
+          key: dlock-test-${{ matrix.target }}-${{ hashFiles('testscripts/servers/*/go.sum', 'testscripts/upgrade/releases.txt') }}
       # The checkout belongs to the host's user, and the tests are root: Git would refuse to tell the version.
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: ${{ matrix.command }}
-  snapshot:
+      - run: make ${{ matrix.target }}
+  go-alone:
+    strategy:
+      fail-fast: false
+      matrix:
+        target: [check, lint, snapshot]
     runs-on: ubuntu-latest
     timeout-minutes: 45
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-go@v5
-        with:
-          go-version-file: go.mod
-          cache-dependency-path: '**/go.sum'
-      - run: make snapshot
+      - uses: actions/checkout@v5
+      - uses: ./.github/actions/go
+      - run: make ${{ matrix.target }}
   vulnerabilities:
-    runs-on: ubuntu-latest
-    steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-go@v5
-        with:
-          go-version-file: go.mod
-      - run: go run golang.org/x/vuln/cmd/govulncheck@v1.1.4 ./...
-  prose:
-    runs-on: ubuntu-latest
-    timeout-minutes: 30
-    steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-go@v5
-        with:
-          go-version-file: go.mod
-          cache-dependency-path: tools/vale/go.sum
-      - run: go tool -modfile=tools/vale/go.mod vale --config tools/vale/vale.ini README.md CONTRIBUTING.md SECURITY.md CHANGELOG.md docs cmd runner renew backend
+    uses: ./.github/workflows/vulnerabilities.yml

@@ -1,4 +1,0 @@
-engine: tree-sitter
-scopes:
-  - name: string
-    expr: "[(interpreted_string_literal) (raw_string_literal)] @string"
