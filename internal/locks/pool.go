@@ -7,12 +7,15 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/contend"
+	"github.com/dlock/dlock/internal/backoff"
 	"github.com/dlock/dlock/internal/held"
 	"github.com/dlock/dlock/internal/locks/acquire"
 	"github.com/dlock/dlock/internal/locks/owner"
 	"github.com/dlock/dlock/internal/locks/schedule"
 )
+
+// memberPoll is how often a run without a member looks at the pool.
+const memberPoll = time.Second
 
 // takeMember takes the first free member of the pool, for a run that holds its slot. The slots only keep the queue. Each
 // member is an exclusive lock, and may be busy all the same: after a crash, or because somebody has taken it by its name.
@@ -25,27 +28,53 @@ func (a *Attempt) takeMember(ctx context.Context, taken []Lock) (Lock, error) {
 			cancel(&acquire.LockError{Request: slot, Err: &held.EarlyLossError{Err: context.Cause(l.Context())}})
 		})()
 	}
+	return a.awaitMember(ctx, taken[0])
+}
+
+// awaitMember looks at the pool until this run gets a member, or its wait is over.
+func (a *Attempt) awaitMember(ctx context.Context, slot Lock) (Lock, error) {
 	// A run that ends frees its slot and its member at the same time, so the first pause is short.
-	const firstPause, worthALine = 5 * time.Millisecond, 500 * time.Millisecond
-	told := false
-	for pause := firstPause; ; pause = min(2*pause, lastPause) {
-		l, err := a.tryMembers(ctx)
+	const shortest, worthAQueue, worthALine = 5 * time.Millisecond, 20 * time.Millisecond, 500 * time.Millisecond
+	var (
+		req      = a.plan.Requests[0]
+		pauses   = backoff.New(shortest, memberPoll)
+		reserved reservation
+		queues   memberQueues
+		told     bool
+	)
+	defer queues.leave()
+	for {
+		pause := pauses.Next()
+		v := a.viewPool(ctx, slot)
+		allowed := reserved.allows(v)
+		l, err := Lock{}, error(&backend.BusyError{Holders: v.holders, Ahead: v.ahead})
+		if allowed {
+			l, err = a.tryMembers(ctx, slices.Concat(v.free, v.busy))
+		}
 		busy, isBusy := errors.AsType[*backend.BusyError](err)
 		switch over := a.waitIsOver(); {
 		case !isBusy && !backend.Retryable(err):
 			return l, err
+		case !allowed && len(v.free) > 0: // the pool is not busy until a run ahead has taken the free member
 		case isBusy && over:
-			return l, &acquire.LockError{Request: slot, Err: &acquire.TimeoutError{Busy: busy}}
-		case over, slot.NoWait:
-			return l, &acquire.LockError{Request: slot, Err: err}
-		case isBusy && pause == lastPause && a.blocksOneOf(ctx, busy.Holders):
+			return l, &acquire.LockError{Request: req, Err: &acquire.TimeoutError{Busy: busy}}
+		case over, req.NoWait:
+			return l, &acquire.LockError{Request: req, Err: err}
+		case isBusy && pause == memberPoll && a.blocksOneOf(ctx, busy.Holders):
 			return l, acquire.ErrStartOver
 		case isBusy && !told && pause >= worthALine:
 			told = true
-			a.plan.Waiting.ProgressOf(slot.Name).Waiting(backend.Wait{Holders: busy.Holders})
+			a.plan.Waiting.ProgressOf(req.Name).Waiting(backend.Wait{Holders: busy.Holders, Ahead: busy.Ahead})
 		}
-		if err := contend.Sleep(ctx, pause); err != nil {
-			return l, err
+		if v.ahead == 0 && pause >= worthAQueue {
+			queues.join(ctx, a, v.holders)
+		}
+		select {
+		case l := <-queues.granted:
+			return l, nil
+		case <-ctx.Done():
+			return Lock{}, context.Cause(ctx)
+		case <-time.After(pause):
 		}
 	}
 }
@@ -68,9 +97,7 @@ func (a *Attempt) blocksOneOf(ctx context.Context, holders []backend.Holder) boo
 	list, _ := a.service.inspect(ctx, names...) // the next round looks again
 	for _, st := range list {
 		for _, w := range st.Waiters {
-			if slices.ContainsFunc(holders, func(h backend.Holder) bool {
-				return h.Owner.Host == w.Owner.Host && owner.SameProcess(h.Owner, w.Owner)
-			}) {
+			if slices.ContainsFunc(holders, func(h backend.Holder) bool { return sameRun(h.Owner, w.Owner) }) {
 				return true
 			}
 		}
@@ -79,43 +106,61 @@ func (a *Attempt) blocksOneOf(ctx context.Context, holders []backend.Holder) boo
 }
 
 // tryMembers asks for each member once. If all are busy, the *backend.BusyError has all their holders.
-func (a *Attempt) tryMembers(ctx context.Context) (Lock, error) {
+func (a *Attempt) tryMembers(ctx context.Context, names []string) (Lock, error) {
 	all := &backend.BusyError{}
-	for _, name := range a.freeFirst(ctx) {
-		req := a.plan.Requests[0]
-		req.Name = name
-		req.Mode = backend.Mode{Kind: backend.Exclusive}
+	for _, name := range names {
+		req := a.memberRequest(name)
 		req.NoWait = true
-		options := acquire.Options{Progress: a.plan.Waiting.Progress, Outage: a.plan.Waiting.Outage}
-		taken, err := acquire.Ask(a.service.b, []backend.Request{req}, options).Take(ctx)
-		if busy, ok := errors.AsType[*backend.BusyError](err); ok {
-			all.Holders = append(all.Holders, busy.Holders...)
-			continue
-		} else if err != nil {
-			return Lock{}, err
+		l, err := a.acquireMember(ctx, req, a.plan.Waiting.Progress)
+		busy, isBusy := errors.AsType[*backend.BusyError](err)
+		if !isBusy {
+			return l, err
 		}
-		l := Lock{Lock: taken[0], Name: name, Mode: req.Mode, MinHold: a.plan.MinHold, Member: true}
-		l.Schedule, _ = schedule.Ask(a.service.b, req, a.plan.Command, schedule.Options{}) // fails only with a period
-		return l, nil
+		all.Holders = append(all.Holders, ofMember(name, busy.Holders)...)
 	}
 	return Lock{}, all
 }
 
-// freeFirst returns the members, with those that look busy at the end. That saves requests in a large pool.
-func (a *Attempt) freeFirst(ctx context.Context) []string {
+func (a *Attempt) memberRequest(name string) backend.Request {
+	req := a.plan.Requests[0]
+	req.Name = name
+	req.Mode = backend.Mode{Kind: backend.Exclusive}
+	return req
+}
+
+func (a *Attempt) acquireMember(ctx context.Context, req backend.Request, progress func(string) acquire.Progress) (Lock, error) {
+	options := acquire.Options{Progress: progress, Outage: a.plan.Waiting.Outage}
+	taken, err := acquire.Ask(a.service.b, []backend.Request{req}, options).Take(ctx)
+	if err != nil {
+		return Lock{}, err
+	}
+	l := Lock{Lock: taken[0], Name: req.Name, Mode: req.Mode, MinHold: a.plan.MinHold, Member: true}
+	l.Schedule, _ = schedule.Ask(a.service.b, req, a.plan.Command, schedule.Options{}) // fails only with a period
+	return l, nil
+}
+
+// holdersOf returns the holders of each lock that can be read now.
+func (a *Attempt) holdersOf(ctx context.Context, names []string) map[string][]backend.Holder {
 	ctx, cancel := context.WithTimeout(ctx, acquire.AnswerLimit)
 	defer cancel()
-	list, _ := a.service.inspect(ctx, a.plan.Pool...)
-	var free, busy []string
-	for _, name := range a.plan.Pool {
-		if slices.ContainsFunc(list, func(s backend.Status) bool { return s.Name == name && len(s.Holders) > 0 }) {
-			busy = append(busy, name)
-		} else {
-			free = append(free, name)
-		}
+	list, _ := a.service.inspect(ctx, names...)
+	holders := map[string][]backend.Holder{}
+	for _, st := range list {
+		holders[st.Name] = st.Holders
 	}
-	return append(free, busy...)
+	return holders
 }
+
+// ofMember returns the holders of a member with its name, for messages.
+func ofMember(name string, holders []backend.Holder) []backend.Holder {
+	holders = slices.Clone(holders)
+	for i := range holders {
+		holders[i].Member = name
+	}
+	return holders
+}
+
+func sameRun(a, b backend.Owner) bool { return a.Host == b.Host && owner.SameProcess(a, b) }
 
 // nameMembers sets Holder.Member for the slots of pools. A slot is taken before its member is known, so only the member's
 // lock shows its holder. complete says that list has all locks. Otherwise they are read, but only if list has a pool.
@@ -140,7 +185,7 @@ func (s *Service) nameMembers(ctx context.Context, list []backend.Status, comple
 		}
 		member := st.Holders[0].Owner
 		for _, slot := range slots {
-			if slot.Owner.Pool == member.Pool && slot.Owner.Host == member.Host && owner.SameProcess(slot.Owner, member) {
+			if slot.Owner.Pool == member.Pool && sameRun(slot.Owner, member) {
 				slot.Member = st.Name
 			}
 		}

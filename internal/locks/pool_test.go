@@ -2,6 +2,8 @@ package locks
 
 import (
 	"errors"
+	"math/rand/v2"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -13,10 +15,14 @@ import (
 )
 
 func joinPool(t *testing.T, s *Service, pid int, wait time.Duration) ([]Lock, error) {
+	return joinPoolOf(t, s, []string{"a", "b"}, pid, wait)
+}
+
+func joinPoolOf(t *testing.T, s *Service, members []string, pid int, wait time.Duration) ([]Lock, error) {
 	req := request(pid, backend.Run)
-	req.Mode = backend.Mode{Kind: backend.Slots, N: 2}
+	req.Mode = backend.Mode{Kind: backend.Slots, N: len(members)}
 	req.NoWait = wait == 0
-	attempt, err := s.Ask(Plan{Requests: []backend.Request{req}, Pool: []string{"a", "b"}, Waiting: acquire.Options{Wait: wait}})
+	attempt, err := s.Ask(Plan{Requests: []backend.Request{req}, Pool: members, Waiting: acquire.Options{Wait: wait}})
 	check(t, err)
 	return attempt.Take(t.Context())
 }
@@ -93,6 +99,104 @@ func TestPoolGivesWayToTheHolderOfItsMembers(t *testing.T) {
 		both.Wait()
 		if took := time.Since(began); took > 2*time.Minute {
 			t.Errorf("they waited %v for each other", took)
+		}
+	})
+}
+
+// takeByName takes a member out of service until the test ends.
+func takeByName(t *testing.T, s *Service, name string) {
+	req := request(99, backend.Run)
+	req.Name = name
+	l := take(t, s, req)
+	t.Cleanup(func() { Undo([]Lock{l}) })
+}
+
+// Only one member is in service, and the jobs have random lengths.
+func TestPoolServesInOrder(t *testing.T) {
+	for seed := range uint64(12) {
+		virtualtime.Test(t, func(t *testing.T) {
+			s, _ := connect(new(memorytest.Server))
+			members := []string{"a", "b", "c", "d", "e"}[:2+seed%4]
+			for _, name := range members[1:] {
+				takeByName(t, s, name)
+			}
+			var (
+				random = rand.New(rand.NewPCG(seed, 0))
+				jobs   sync.WaitGroup
+				order  []int // the member protects it
+			)
+			for pid := 1; pid <= 10; pid++ {
+				length := time.Millisecond << random.IntN(15)
+				jobs.Go(func() {
+					taken, err := joinPoolOf(t, s, members, pid, time.Hour)
+					if err != nil {
+						t.Errorf("job %d: %v", pid, err)
+						return
+					}
+					order = append(order, pid)
+					time.Sleep(length)
+					Undo(taken)
+				})
+				time.Sleep(130 * time.Millisecond)
+			}
+			jobs.Wait()
+			if !slices.IsSorted(order) {
+				t.Errorf("seed %d: the jobs ran in the order %v", seed, order)
+			}
+		})
+	}
+}
+
+// A run of 0.4.0 asks for each member without a look at the other slots.
+func TestFirstWaiterOfAPoolQueuesForItsMembers(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		s, _ := connect(new(memorytest.Server))
+		members := []string{"a", "b", "c"}
+		takeByName(t, s, "c")
+		one, err := joinPoolOf(t, s, members, 1, 0)
+		check(t, err)
+		two, err := joinPoolOf(t, s, members, 2, 0)
+		check(t, err)
+		tryByName := func(name string) error {
+			req := request(4, backend.Run)
+			req.Name = name
+			req.NoWait = true
+			taken, err := ask(t, s, req, acquire.Options{}).Take(t.Context())
+			Undo(taken)
+			return err
+		}
+		overtaking := make(chan error)
+		time.AfterFunc(time.Minute, func() {
+			Undo(two)
+			overtaking <- tryByName("b")
+		})
+		three, err := joinPoolOf(t, s, members, 3, time.Hour)
+		check(t, err)
+		defer Undo(three)
+		if err := <-overtaking; !errors.As(err, new(*backend.BusyError)) {
+			t.Errorf("the later run got %v, want a busy member", err)
+		}
+		Undo(one)
+		check(t, tryByName("a")) // the waiter has left the other queue
+	})
+}
+
+func TestPoolPassesARunThatTakesNoMember(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		s, _ := connect(new(memorytest.Server))
+		takeByName(t, s, "a")
+		stuck := request(1, backend.Run)
+		stuck.Mode = backend.Mode{Kind: backend.Slots, N: 2}
+		stuck.Owner.Pool = stuck.Name
+		defer Undo([]Lock{take(t, s, stuck)})
+		for _, wait := range []time.Duration{0, time.Second, time.Hour} {
+			began := time.Now()
+			taken, err := joinPool(t, s, 2, wait)
+			check(t, err)
+			if took := time.Since(began); took < 2*memberPoll || took > 4*memberPoll {
+				t.Errorf("with a wait of %v, the member stayed reserved for %v", wait, took)
+			}
+			Undo(taken)
 		}
 	})
 }
