@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/backoff"
 )
 
 // Driver knows how one lock service handles one request for a lock. Its methods are called one
@@ -61,21 +62,20 @@ func acquire(ctx context.Context, req backend.Request, d *timedDriver) (backend.
 			return nil, err
 		}
 	}
-	pause := firstPause
+	pauses := backoff.New(firstPause, lastPause)
 	for isBusy && req.Waits(busy.Holders) {
 		answered := time.Now()
 		switch err := d.Wait(ctx); {
 		case ctx.Err() != nil:
 			return nil, interrupted(ctx, answered, err)
 		case err == nil:
-			pause = firstPause
+			pauses = backoff.New(firstPause, lastPause)
 		case !backend.Retryable(err):
 			return nil, err
 		default: // Try reports whether the service still works, but must not be called in a tight loop
-			if Sleep(ctx, pause) != nil {
+			if Sleep(ctx, pauses.Next()) != nil {
 				return nil, interrupted(ctx, answered, err)
 			}
-			pause = min(2*pause, lastPause)
 		}
 		hold, err = try(ctx, req, d, patience{}, answered)
 		busy, isBusy = errors.AsType[*backend.BusyError](err)
@@ -87,7 +87,8 @@ func acquire(ctx context.Context, req backend.Request, d *timedDriver) (backend.
 // answered.
 func try(ctx context.Context, req backend.Request, d *timedDriver, p patience, answered time.Time) (backend.Hold, error) {
 	failures := backend.Failures{Tell: req.Failed}
-	for pause := firstPause; ; pause = min(2*pause, lastPause) {
+	pauses := backoff.New(firstPause, lastPause)
+	for {
 		began := time.Now()
 		hold, err := d.try(ctx, p.cut(d.limit, max(tryLimit, req.Connect)))
 		if err == nil || !backend.Retryable(err) {
@@ -95,6 +96,7 @@ func try(ctx context.Context, req backend.Request, d *timedDriver, p patience, a
 			return hold, err
 		}
 		err = failures.Add(err)
+		pause := pauses.Next()
 		if ctx.Err() != nil || Sleep(ctx, pause/2+rand.N(pause)) != nil {
 			return nil, interrupted(ctx, answered, err)
 		}
@@ -155,14 +157,15 @@ func Retry(ctx context.Context, try func(context.Context) error) error {
 // retry is Retry with tries of at most longest.
 func retry(ctx context.Context, longest time.Duration, try func(context.Context) error) error {
 	limit := releaseLimit
-	for pause := firstPause; ; pause = min(2*pause, lastPause) {
+	pauses := backoff.New(firstPause, lastPause)
+	for {
 		brief, cancel := context.WithTimeout(ctx, BeforeLastTry(ctx, limit))
 		err := try(brief)
 		if brief.Err() != nil {
 			limit = min(2*limit, longest)
 		}
 		cancel()
-		if !backend.Retryable(err) || Sleep(ctx, pause) != nil {
+		if !backend.Retryable(err) || Sleep(ctx, pauses.Next()) != nil {
 			return err
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/backend/record"
+	"github.com/dlock/dlock/internal/backoff"
 )
 
 // A first waiter that is suspended keeps the queue file locked. It counts as suspended if it leaves the lock unused
@@ -29,7 +30,8 @@ func (a *acquisition) passStalled(ctx context.Context) (passed bool) {
 	}
 	defer queue.Close()
 	var first *stored
-	for pause := time.Millisecond; ; pause = min(2*pause, 50*time.Millisecond) {
+	pauses := backoff.New(time.Millisecond, 50*time.Millisecond)
+	for {
 		unused := false
 		_ = a.withMutex(ctx, unix.LOCK_EX, func(s *stored) error {
 			if first == nil {
@@ -45,7 +47,7 @@ func (a *acquisition) passStalled(ctx context.Context) (passed bool) {
 			}
 			return nil
 		})
-		if !unused || contend.Sleep(ctx, pause) != nil {
+		if !unused || contend.Sleep(ctx, pauses.Next()) != nil {
 			return passed
 		}
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/contend"
+	"github.com/dlock/dlock/internal/backoff"
 )
 
 // abandon closes the connection, and remembers it if its last statement may still run.
@@ -30,9 +31,10 @@ func (a *acquisition) Withdraw(ctx context.Context) {
 	if !a.maybeTaken && len(a.abandoned) == 0 {
 		return
 	}
-	for pause := 10 * time.Millisecond; ; pause *= 2 {
+	pauses := backoff.New(10*time.Millisecond, time.Second)
+	for {
 		err := a.b.with(ctx, func(ctx context.Context, s *session) error { return a.undo(ctx, s) })
-		if err == nil || !backend.Retryable(err) || contend.Sleep(ctx, pause) != nil {
+		if err == nil || !backend.Retryable(err) || contend.Sleep(ctx, pauses.Next()) != nil {
 			return
 		}
 	}
