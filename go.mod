@@ -22,8 +22,11 @@ require (
 	github.com/hashicorp/consul/api v1.34.5
 	github.com/jackc/pgpassfile v1.0.0
 	github.com/jackc/pgx/v5 v5.13.0
+	// lib/pq only supplies the types of the released postgres.Options, and quotes names. pgx talks to the server.
 	github.com/lib/pq v1.12.3
 	github.com/mattn/go-isatty v0.0.24
+	// backend/redis/sockets.go relies on go-redis calling SyscallConn before it reuses an idle connection.
+	// After an update, run TestOverlappingRenewalSkipsIdleConnections in backend/internal/rediscommon.
 	github.com/redis/go-redis/v9 v9.24.1
 	github.com/rogpeppe/go-internal v1.16.0
 	github.com/spf13/cobra v1.10.2

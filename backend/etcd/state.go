@@ -28,7 +28,8 @@ type info struct {
 	TTL   time.Duration `json:"ttl"`
 	Since record.Time   `json:"since"` // when it began to wait, or took the lock
 
-	// Renewal is what a renewal adds to a detached lock, if that is less than the TTL of its lease. See hold.extend.
+	// Renewal is the TTL that the last renewal of a detached lock asked for, if its etcd lease has a longer one. Otherwise it
+	// is 0. A renewal that names no TTL uses it. See hold.extend.
 	Renewal time.Duration `json:"renewal,omitempty"`
 
 	Held      bool   `json:"held,omitempty"` // waiters for slots watch for it

@@ -172,7 +172,7 @@ func (l *advisoryLock) try(ctx context.Context, s *session) error {
 	return nil
 }
 
-// wait is try after a short wait on the server.
+// wait lets the server wait briefly for the advisory lock. It returns errAdvisoryBusy if the lock stays taken.
 func (l *advisoryLock) wait(ctx context.Context, s *session) error {
 	rows, err := s.script(ctx, fmt.Sprintf(waitAdvisory, l.suffix, l.key))
 	if err != nil && !slices.Contains([]string{lockNotAvailable, cancelled, deadlock}, code(err)) {

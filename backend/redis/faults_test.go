@@ -47,7 +47,7 @@ func leaseOf(name string, mode backend.Mode, ttl time.Duration) backend.Request 
 type kept struct {
 	*renew.Keeper
 	hold   backend.Hold
-	failed atomic.Int32 // rows of failures
+	failed atomic.Int32 // counts how often the renewals have begun to fail
 }
 
 // keep takes a lock and keeps it.

@@ -19,11 +19,14 @@ import (
 )
 
 const (
-	requestLimit = 2 * time.Second        // for one request about a lease to one server
-	queryLimit   = 10 * time.Second       // for other requests, which may have to connect first
-	lateLimit    = 50 * time.Millisecond  // for the other servers after a majority has decided
-	reportLimit  = time.Second            // the same if every server should answer: inspect, doctor, release --force, Forget
-	takeLimit    = 500 * time.Millisecond // for a take that a release must not overtake
+	requestLimit = 2 * time.Second       // for one request about a lease to one server
+	queryLimit   = 10 * time.Second      // for other requests, which may have to connect first
+	lateLimit    = 50 * time.Millisecond // for the other servers after a majority has decided
+	reportLimit  = time.Second           // the same if every server should answer: inspect, doctor, release --force, Forget
+
+	// takeLimit is how long a release waits until a server has answered the request that takes the lock. If the release
+	// arrived first, it would find nothing to free.
+	takeLimit = 500 * time.Millisecond
 )
 
 // limitOf returns the time limit of a request about a lease of length ttl.
