@@ -27,6 +27,7 @@ const (
 	lockNotAvailable      = "55P03"
 	cancelled             = "57014"
 	terminated            = "57P01"
+	cannotConnectNow      = "57P03"
 	noPrimaryKey          = "42P10"
 	readOnlyTransaction   = "25006"
 	tooManyConnections    = "53300"

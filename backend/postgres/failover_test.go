@@ -50,6 +50,27 @@ func TestFormerPrimaryBootsAgain(t *testing.T) {
 	backendtest.MustRelease(t, h)
 }
 
+func TestStandbyDoesNotHideThePrimarysError(t *testing.T) {
+	t.Parallel()
+	primary := postgrestest.Start(t)
+	primary.Do("CREATE ROLE job LOGIN PASSWORD 'job'")
+	standby := primary.Standby()
+	says := func(want string) {
+		t.Helper()
+		for _, hosts := range []string{standby.Addr() + "," + primary.Addr(), primary.Addr() + "," + standby.Addr()} {
+			_, err := use(t, "postgres://job:job@"+hosts+"/d").Inspect(t.Context(), "j")
+			if !backend.Retryable(err) || !strings.Contains(err.Error(), want) {
+				t.Errorf("%v, want a passing error with %q", err, want)
+			}
+		}
+	}
+	standby.Do("SELECT pg_wal_replay_pause()") // so it still accepts the user
+	primary.Do("ALTER ROLE job CONNECTION LIMIT 0")
+	says("too many connections")
+	primary.Kill()
+	says("connection refused")
+}
+
 // TestWaiterLeavesFormerPrimary moves the address while the former primary runs on. The lease ends there, since the holder has moved.
 func TestWaiterLeavesFormerPrimary(t *testing.T) {
 	t.Parallel()

@@ -2,8 +2,11 @@ package postgres
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -36,13 +39,11 @@ func (b *Backend) connectPrimary(ctx context.Context) (*session, error) {
 		return b.connectHost(ctx, hosts[0])
 	}
 	var best *session
-	var failure error
+	var failures []error
 	for _, a := range b.askAll(ctx) {
 		switch {
 		case a.err != nil:
-			if failure == nil || code(failure) == "" && !backend.Unchanged(failure) || refused(a.err) { // the answer of a server says most
-				failure = a.err
-			}
+			failures = append(failures, a.err)
 		case best == nil:
 			best = a.s
 		case best.readOnly && !a.s.readOnly, best.timeline.before(a.s.timeline):
@@ -53,10 +54,49 @@ func (b *Backend) connectPrimary(ctx context.Context) (*session, error) {
 		}
 	}
 	if best == nil {
-		return nil, failure
+		return nil, b.primaryFailure(failures)
 	}
 	b.newest.see(best.timeline)
 	return best, nil
+}
+
+// errStandby is the cause of the error for a server that works, but accepts no writes.
+var errStandby = errors.New("the server is read-only")
+
+// primaryFailure returns the error that most likely comes from the primary. It gets one error for each server of the URL.
+func (b *Backend) primaryFailure(failures []error) error {
+	best := slices.MaxFunc(failures, func(x, y error) int { return weight(x) - weight(y) })
+	if weight(best) != notServing {
+		return best
+	}
+	// The primary may be among the other servers, for example with an expired certificate.
+	for i, host := range b.opts.hosts() {
+		if err := failures[i]; err.Error() != best.Error() && !errors.Is(err, errStandby) {
+			_, server := networkAddress(host)
+			return fmt.Errorf("%w. %s", best, strings.Replace(err.Error(), b.opts.address(), server, 1))
+		}
+	}
+	return best
+}
+
+// The weights of errors, by how much they say about the primary.
+const (
+	unreachable = iota
+	notServing  // the server is a standby or a former primary, or is starting or stopping
+	otherAnswer
+	wrongCredentials
+)
+
+func weight(err error) int {
+	switch {
+	case refused(err):
+		return wrongCredentials
+	case code(err) != "" && code(err) != cannotConnectNow:
+		return otherAnswer
+	case backend.Unchanged(err):
+		return notServing
+	}
+	return unreachable
 }
 
 // askAll connects to all servers at once, and returns the outcomes in the order of the URL. After the first session, it waits
@@ -111,7 +151,7 @@ func (s *session) identify(ctx context.Context) error {
 		s.readOnly = true
 		return nil
 	case row.is(0):
-		return unchanged(fmt.Sprintf(noPrimary, s.b.opts.address()))
+		return &backend.ServiceError{Msg: fmt.Sprintf(noPrimary, s.b.opts.address()), Kind: backend.ErrUnavailable, Err: errStandby, Unchanged: true}
 	}
 	row, err = s.one(ctx, readTimeline)
 	switch {
