@@ -49,7 +49,7 @@ func kindResult(err error, accepted bool, privateTo string) backend.Check {
 	case err == nil:
 		return backend.Good(check, "local: a lock excludes all processes of this host that see this directory")
 	case accepted:
-		return backend.Problem(check, backend.Warn, "use a lock server for several hosts", "a network file system, accepted by ?network=ok: its locks may not reach other hosts")
+		return backend.Problem(check, backend.Warn, "use a lock server for several hosts", "a network file system, accepted by ?network=ok: its locks may not reach other hosts, and a host that is cut off keeps running its job")
 	}
 	return backend.Problem(check, backend.Fail, "use a local directory, or a lock server for several hosts", "%v", err)
 }

@@ -79,7 +79,7 @@ func (d *dir) openSub(name string, create bool) (*dir, error) {
 	flags := unix.O_RDONLY | unix.O_DIRECTORY | unix.O_NOFOLLOW | unix.O_CLOEXEC
 	fd, err := d.retryDenied(func() (int, error) { return unix.Openat(d.fd(), name, flags, 0) })
 	if errors.Is(err, unix.ENOENT) && create {
-		err = unix.Mkdirat(d.fd(), name, d.perm)
+		err = unix.Mkdirat(d.fd(), name, d.perm&^unix.S_ISGID) // see setPermissions
 		if err == nil || errors.Is(err, unix.EEXIST) {
 			fd, err = d.retryDenied(func() (int, error) { return unix.Openat(d.fd(), name, flags, 0) })
 		}

@@ -91,9 +91,11 @@ func (b *Backend) Limits() backend.Limits {
 	return l
 }
 
-// networkURL returns the URL that accepts a directory on a network file system, quoted for the shell.
-func networkURL(dir string) string {
-	return text.ShellQuote(backend.Address{Scheme: "file", Path: dir}.String() + "?network=ok")
+// networkError refuses a directory on this kind of network file system.
+func networkError(dir, kind string) error {
+	accepting := text.ShellQuote(backend.Address{Scheme: "file", Path: dir}.String() + "?network=ok")
+	return unavailable("lock directory: %s is on a network file system (%s), where two hosts may run the job at once; "+
+		"name a local directory with --backend file:///dir, or accept that with --backend %s", dir, kind, accepting)
 }
 
 var _ backend.Locator = (*Backend)(nil)

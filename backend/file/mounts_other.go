@@ -17,8 +17,7 @@ func refuseNetwork(fd int, path string) error {
 	if st.Flags&unix.MNT_LOCAL != 0 {
 		return nil
 	}
-	return unavailable(
-		"lock directory: %s is on a network file system, where a kernel lock may not reach other hosts; use a local directory, or accept that with --backend %s", path, networkURL(path))
+	return networkError(path, unix.ByteSliceToString(st.Fstypename[:]))
 }
 
 // hidesFiles returns false, since this system does not tell.

@@ -32,8 +32,8 @@ func (d *dir) setPermissions(fd int, perm uint32) {
 	if d.perm&0o020 != 0 && int(st.Gid) != d.gid {
 		_ = unix.Fchown(fd, -1, d.gid)
 	}
-	if uint32(st.Mode)&0o7777&perm != perm {
-		_ = unix.Fchmod(fd, perm)
+	if uint32(st.Mode)&0o7777&perm != perm && unix.Fchmod(fd, perm) != nil {
+		_ = unix.Fchmod(fd, perm&^unix.S_ISGID) // systemd's DynamicUser and RestrictSUIDSGID forbid this bit
 	}
 }
 

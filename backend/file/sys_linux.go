@@ -42,8 +42,7 @@ func refuseMagic(magic uint32, path string) error {
 	if !found {
 		return nil
 	}
-	return unavailable(
-		"lock directory: %s is on a network file system (%s), where a kernel lock may not reach other hosts; use a local directory, or accept that with --backend %s", path, name, networkURL(path))
+	return networkError(path, name)
 }
 
 // hidesFiles reports whether path is on a read-only tmpfs. A sandbox mounts one over the directories that it hides, as
