@@ -67,8 +67,13 @@ func firstLine(path string) []byte {
 // StartAgain starts this program once more under another name, with the same arguments, in a new
 // session. Its standard input is a socket, whose other end is conn. It inherits the environment,
 // standard output and standard error, but no other files.
-func StartAgain(name string) (pid int, conn *os.File, err error) {
+func StartAgain(name string) (pid int, conn *os.File, err error) { return StartAgainWith(name, nil) }
+
+// StartAgainWith is like StartAgain, but the process also inherits these descriptors, under the same numbers.
+func StartAgainWith(name string, fds []int) (pid int, conn *os.File, err error) {
 	inheritedFiles()
+	inherited(fds).passOn()
+	defer inherited(fds).holdBack()
 	path, err := ownExecutable()
 	if err != nil {
 		return 0, nil, err

@@ -77,6 +77,9 @@ func (l *Link) Detach(code int) error {
 			return err
 		}
 	}
+	for _, fd := range l.Outputs {
+		unix.Close(fd)
+	}
 	if _, err := fmt.Fprintln(os.Stdin, code); err != nil {
 		return err
 	}

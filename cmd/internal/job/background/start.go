@@ -28,6 +28,7 @@ type Task struct {
 	Process     proc.Process   // for which it works
 	Subshells   []proc.Process // of Process, in which the first process was started
 	BackendFile []byte         // the content of a backend file that it cannot open, or nil
+	Outputs     []int          // descriptors above 2 that it inherits, and keeps until Link.Detach
 }
 
 // Start starts this program again in the background, to work for a process. It returns the exit code that the
@@ -37,7 +38,7 @@ func Start(task Task, signals *runner.Signals) (code int, err error) {
 	for _, mark := range jobMarks {
 		_ = os.Unsetenv(mark)
 	}
-	pid, conn, err := runner.StartAgain(name)
+	pid, conn, err := runner.StartAgainWith(name, task.Outputs)
 	if err != nil {
 		return 0, fmt.Errorf("cannot start the background process: %w", err)
 	}
