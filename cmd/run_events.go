@@ -72,6 +72,9 @@ func (r *runEvents) Runner(e runner.Event) {
 		r.ui.warn(name, "still running at the end of the lease: %s", list)
 	case runner.Unguarded:
 		r.ui.advise(name, "cannot start the guard process: %v", e.Err)
+	case runner.GuardFailing:
+		r.ui.warn(name, "the guard process keeps dying (%v), so the command may outlive a killed dlock; "+
+			"look for a limit or a system call filter in: journalctl -k", e.Err)
 	}
 }
 

@@ -87,7 +87,7 @@ func (c *child) reap() {
 		if pid == c.pid && !c.exited { // an orphan may have the same number later
 			c.exited, c.status = true, status
 		}
-		c.guard.reaped(pid)
+		c.guard.reaped(pid, status)
 	}
 }
 

@@ -14,7 +14,7 @@ type Event struct {
 	Signal    syscall.Signal // Stopping, Killing: the signal that dlock received; 0 for MaxRun
 	Grace     time.Duration  // Stopping, StoppingBackground: the time until SIGKILL. Killed: the time since the stop signal, or 0
 	Processes []Named        // the processes concerned, where there are any
-	Err       error          // Unguarded
+	Err       error          // Unguarded, GuardFailing
 }
 
 // EventKind says what happened.
@@ -30,6 +30,7 @@ const (
 	Unguarded                             // the guard process ended and cannot be replaced yet
 	Killed                                // SIGKILL was sent, because the grace period or the lease is over
 	LeavingDaemons                        // the job is over, but daemons that it has started continue
+	GuardFailing                          // the guard process keeps dying, or still cannot be replaced; reported once
 )
 
 // Named is a process with the name of its program.

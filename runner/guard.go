@@ -44,8 +44,9 @@ type Guard struct {
 	mu        sync.Mutex
 	orders    orders
 	keepOpen  []*os.File
-	pid       int // 0 without a guard process
-	socket    int // our end of the connection to it
+	pid       int             // 0 without a guard process
+	socket    int             // our end of the connection to it
+	ending    unix.WaitStatus // of the previous guard process
 	started   boottime.Instant
 	pause     time.Duration // from started to the next start, at least
 	dismissed bool          // the orders stay empty
@@ -301,11 +302,12 @@ func (g *Guard) is(pid int) bool {
 }
 
 // reaped notes that the child pid has ended.
-func (g *Guard) reaped(pid int) {
+func (g *Guard) reaped(pid int, status unix.WaitStatus) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if pid == g.pid {
 		g.pid = 0
+		g.ending = status
 		unix.Close(g.socket)
 	}
 }
@@ -315,8 +317,9 @@ func (g *Guard) reapEnded() {
 	if g.pid == 0 {
 		return
 	}
-	if pid, _ := unix.Wait4(g.pid, nil, unix.WNOHANG, nil); pid > 0 {
-		g.reaped(pid)
+	var status unix.WaitStatus
+	if pid, _ := unix.Wait4(g.pid, &status, unix.WNOHANG, nil); pid > 0 {
+		g.reaped(pid, status)
 	}
 }
 
@@ -337,7 +340,7 @@ func (g *Guard) end() (status unix.WaitStatus) {
 	if g.pid != 0 {
 		_ = unix.Kill(g.pid, unix.SIGKILL) // it is still our child
 		_, _ = unix.Wait4(g.pid, &status, 0, nil)
-		g.reaped(g.pid)
+		g.reaped(g.pid, status)
 	}
 	return status
 }

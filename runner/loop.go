@@ -2,6 +2,7 @@ package runner
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"os/signal"
 	"runtime"
@@ -46,6 +47,8 @@ type loop struct {
 	stop    stopping
 	maxAt   boottime.Instant // the end of MaxRun; zero: none, or handled
 	refused map[int]bool     // processes that we may not signal, reported already
+
+	replacements int // attempts to replace the guard process
 }
 
 // run starts the command and returns when it is over.
@@ -152,13 +155,29 @@ func (l *loop) sleep() {
 	}
 }
 
-func (c *Command) replaceGuard() {
-	if !reached(boottime.Now(), c.guard.replaceAt()) {
+// manyReplacements is the number of attempts to replace the guard process that shows a lasting cause.
+const manyReplacements = 3
+
+func (l *loop) replaceGuard() {
+	if !reached(boottime.Now(), l.guard.replaceAt()) {
 		return
 	}
-	if err := c.guard.start(); err != nil {
-		c.report(Event{Kind: Unguarded, Err: describeErrno(err)})
+	cause := describeEnding(l.guard.ending)
+	if err := l.guard.start(); err != nil {
+		cause = describeErrno(err)
+		l.report(Event{Kind: Unguarded, Err: cause})
 	}
+	l.replacements++
+	if l.replacements == manyReplacements {
+		l.report(Event{Kind: GuardFailing, Err: cause})
+	}
+}
+
+func describeEnding(status unix.WaitStatus) error {
+	if status.Signaled() {
+		return fmt.Errorf("killed by %s", unix.SignalName(status.Signal()))
+	}
+	return fmt.Errorf("exit code %d", status.ExitStatus())
 }
 
 // resultOf returns the part of a result that the kernel knows.
