@@ -100,7 +100,8 @@ func newServerClient(o *redis.Options) *redis.Client {
 // server, and continues. It then reports only that the connection is closed.
 type fullServer struct{}
 
-const tooManyClients = "max number of clients reached"
+// tooManyClients begins the refusal. A cluster node ends it in other words than a single server.
+const tooManyClients = "max number of clients"
 
 // errTooManyClients is not a redis.Error, so go-redis reports it instead of continuing.
 var errTooManyClients = errors.New("too many clients: raise maxclients, or find out who keeps connections open")
