@@ -342,12 +342,45 @@ if (!process.env.DLOCK_BACKEND.startsWith('file:')) { // files have no outages
   });
 }
 
+const recipe = fs.readFileSync(path.join(__dirname, '../docs/ci.md'), 'utf8').match(/```yaml\n(.*?)```/s)[1];
+
+// Starts a step with the shell of the manual's recipe.
+function recipeStep(job, text) {
+  fs.writeFileSync(`${job.dir}/step`, text);
+  const [program, ...args] = recipe.match(/shell: (.*)/)[1].replace('{0}', `${job.dir}/step`).split(' ');
+  return job.start(program, args);
+}
+
+test('the recipe of the manual stops a job without its secret', async (t) => {
+  const job = new Job(t, { NAME: 'no secret' }, { [recipe.match(/(\w+): \$\{\{ secrets/)[1]]: '' });
+  assert.match(await ends(job.main(), 64), /DLOCK_BACKEND/);
+  await ends(recipeStep(job, 'echo rollback'), 64);
+  await ends(job.post());
+});
+
+test('the recipe of the manual runs all lines of a step, and none without the lock', async (t) => {
+  const name = recipe.match(/name: ([\w-]+)/)[1];
+  const job = new Job(t, { NAME: name });
+  await ends(job.main());
+  assert.equal(await ends(recipeStep(job, 'echo one\necho "$DLOCK_FENCE"\n')), `one\n${job.outputs.fence}\n`);
+  const step = recipeStep(job, 'echo running\nsleep 300\necho unlocked\n');
+  await until(() => step.log.includes('running'));
+  await ends(job.plain('dlock release --force --yes "$NAME"'));
+  assert.doesNotMatch(await ends(step, 76), /unlocked/);
+  const next = new Job(t, { NAME: name });
+  await ends(next.main());
+  await ends(recipeStep(job, 'echo rollback'), 75);
+  await ends(next.post());
+  await ends(recipeStep(job, `dlock inspect --quiet ${name}`)); // it takes the free lock again
+  await ends(job.post(), 76);
+});
+
 // The stand-in for Go copies dlock. TestActionBuildsDlock uses the real one.
 test('without dlock in PATH, it is built with the newest Go of the runner, outside the workspace', async (t) => {
   const job = new Job(t, { NAME: 'built' }, { PATH: '/usr/bin:/bin', GOTOOLCHAIN: 'local', GOOS: 'windows' });
   const dlock = execFileSync('sh', ['-c', 'command -v dlock']).toString().trim();
   job.env.RUNNER_TOOL_CACHE = `${job.dir}/cache`;
-  for (const [version, work] of [['1.9.0', 'exit 1'], ['1.25.0', `[ "$GOTOOLCHAIN$GOOS" = auto -a -f go.mod ] && ln -s ${dlock} "$5"`]]) {
+  for (const [version, work] of [['1.9.0', 'exit 1'], ['1.25.0', `[ "$GOTOOLCHAIN$GOOS$GOFLAGS" = auto-modcacherw -a -f go.mod ] && ln -s ${dlock} "$5"`]]) {
     const bin = `${job.dir}/cache/go/${version}/${process.arch}/bin`;
     fs.mkdirSync(bin, { recursive: true });
     fs.writeFileSync(`${bin}/go`, `#!/bin/sh\n${work}\n`, { mode: 0o755 });

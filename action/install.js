@@ -29,7 +29,8 @@ function cachedGo() {
 // Go fetches the version that go.mod asks for, for this build alone. The job's own settings for Go do not apply.
 const goSettings = {
   GOTOOLCHAIN: 'auto', CGO_ENABLED: '0', GOWORK: 'off', GO111MODULE: 'on',
-  GOFLAGS: '', GOOS: '', GOARCH: '', GOROOT: '', GOEXPERIMENT: '',
+  GOOS: '', GOARCH: '', GOROOT: '', GOEXPERIMENT: '',
+  GOFLAGS: '-modcacherw', // a later setup-go cannot restore its cache into read-only directories
 };
 
 // Returns the path of dlock. A new build lies outside the workspace, which a checkout cleans, and joins PATH.

@@ -11,7 +11,7 @@ import (
 func TestAction(t *testing.T) {
 	t.Parallel()
 	scripts, _ := filepath.Glob("../action/*.js")
-	for _, file := range append(scripts, "../action.yml") {
+	for _, file := range append(scripts, "../action.yml", "../docs/ci.md") {
 		read(t, file) // so go test notices a change
 	}
 	places := map[string]place{"redis": redisDatabase(t)}

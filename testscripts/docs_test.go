@@ -123,7 +123,7 @@ func withServices(t *testing.T, dir, text string) string {
 		{"etcd://etcd1,etcd2,etcd3", func() string { return etcdtest.Start(t).URL() }},
 		{"mysql://dlock@db.example/locks?defaults-file=/etc/dlock/my.cnf", func() string { return mysqlDatabase("mode=table")(t)("", 1) }},
 		{"postgres://dlock@db.example:5432/locks", func() string { return postgresDatabase(t)("", 1) }},
-		{"${{ steps.lock.outputs.token }}", func() string { return "${token:=$(dlock acquire --ttl 10m deploy-production)}" }},
+		{"{0}", func() string { return "deploy" }},
 		{"./dlock run", func() string { return "dlock run" }},
 		{"go install .", func() string { return "GOBIN=$PWD go install -C " + sourceDir(t) + " . && ./dlock version" }},
 		{"7379", func() string { return strconv.Itoa(daemon.FreePort(t)) }},
@@ -179,7 +179,7 @@ func commandLines(language, text string) (lines []string) {
 		"sh":      `(?s)(.*)`,
 		"crontab": `(?m)^[^#\s]\S* +(?:\S+ +){4}(.*)$`,
 		"ini":     `(?m)^ExecStart=(.*)$`,
-		"yaml":    `(?m)(?:run: |command: |- )(?:exec )?(dlock .*)$`,
+		"yaml":    `(?m)(?:run: |shell: |command: |- )(?:exec )?(dlock .*)$`,
 		"groovy":  `(?m)sh '(.*)'$`,
 		"make":    `(?m)^\t(.*)$`,
 	}[language]
