@@ -4,13 +4,14 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/internal/atomicfile"
+	"github.com/dlock/dlock/cmd/internal/mistakes"
 	"github.com/dlock/dlock/internal/boottime"
 	"github.com/dlock/dlock/internal/held"
 	"github.com/dlock/dlock/internal/locks"
@@ -21,15 +22,10 @@ import (
 
 // acquireOptions are the options of dlock acquire.
 type acquireOptions struct {
-	lockFlags
-	name      string
+	jobOptions
 	json      bool
 	pid       count // 0: the lock belongs to no process
-	grace     duration
-	stop      stopFlags
-	maxRun    duration
-	reentrant bool
-	token     tokenSource // of --token-file, with the token that the file had before
+	tokenFile string
 }
 
 const acquireExamples = `  dlock acquire --pid $$ nightly >/dev/null || exit    lock the rest of a script
@@ -49,10 +45,14 @@ before. Run each step with dlock run --token, which renews the lock and stops
 the step if it is lost. Nothing stops other commands of your script. On the file
 backend, such a lock excludes dlock, but not flock(1).
 
+With --token-file, the lock is busy while a step runs with the token in FILE.
+Between steps, all users of one file are one holder, and do not exclude each
+other. So give each run of a script its own file.
+
 ` + acquireExitCodes
 
 func newAcquireCmd(a *app, runF func(*acquireOptions) error) *cobra.Command {
-	o := &acquireOptions{grace: defaultGrace}
+	o := &acquireOptions{jobOptions: jobOptions{grace: defaultGrace}}
 	c := &cobra.Command{
 		Use:     "acquire [flags] NAME",
 		Short:   "Take a lock and print its token",
@@ -79,7 +79,7 @@ func newAcquireCmd(a *app, runF func(*acquireOptions) error) *cobra.Command {
 	o.stop.addFlags(c, "with --pid: ", "the process")
 	c.Flags().Var(&o.maxRun, "max-run", "with --pid: stop the process after `D`")
 	c.Flags().BoolVar(&o.reentrant, "reentrant", false, "with --pid: if the process or a parent already holds this lock, reuse it")
-	c.Flags().StringVar(&o.token.file, "token-file", "", "also write the token to `FILE`; if the token in it still holds the lock, renew that")
+	c.Flags().StringVar(&o.tokenFile, "token-file", "", "also write the token to `FILE`; if the token in it still holds the lock and no step is running, renew that")
 	c.Flags().BoolVar(&o.json, "json", false, "print JSON: name, token, fence (the fencing token) and expires_in (seconds)")
 	return c
 }
@@ -93,7 +93,7 @@ func (o *acquireOptions) parse(flags flagSet, args []string) error {
 			return usageError("--%s needs --pid", name)
 		}
 	}
-	if err := cmp.Or(leaseFromEnv(flags), stopFromEnv(flags), checkMaxRun(flags, o.maxRun)); err != nil {
+	if err := cmp.Or(fromVariables(flags, jobVariables...), checkMaxRun(flags, o.maxRun)); err != nil {
 		return err
 	}
 	if flags.Changed("pid") && o.pid < 1 {
@@ -101,7 +101,7 @@ func (o *acquireOptions) parse(flags flagSet, args []string) error {
 	}
 	if len(args) != 1 {
 		hint := "usage: dlock acquire NAME"
-		if len(args) > 1 && (flags.ArgsLenAtDash() == 1 || isProgram(args[1])) {
+		if len(args) > 1 && (flags.ArgsLenAtDash() == 1 || mistakes.IsProgram(args[1])) {
 			hint = "to run a command under the lock: dlock run NAME -- COMMAND"
 		}
 		return &exitError{code: exitUsage, msg: fmt.Sprintf("expected one lock name, got %d arguments", len(args)), hint: hint}
@@ -110,69 +110,60 @@ func (o *acquireOptions) parse(flags flagSet, args []string) error {
 	if err := checkName(o.name); err != nil || !flags.Changed("token-file") {
 		return err
 	}
-	return o.readOldToken()
+	_, err := tokenFile{o.tokenFile, o.name}.Read()
+	return err
+}
+
+// plan describes the lock of dlock acquire, with who as its holder.
+func (o *acquireOptions) plan(s settings, limits backend.Limits, who backend.Owner) (locks.Plan, error) {
+	p, err := o.jobOptions.plan(s, limits, who)
+	if o.tokenFile != "" {
+		p.TokenFile = tokenFile{o.tokenFile, o.name}
+	}
+	return p, err
 }
 
 func (a *app) acquire(o *acquireOptions) error {
 	signals := runner.Subscribe()
 	signals.Await()
-	service, err := a.service()
+	service, _, err := a.service()
 	if err != nil {
 		return err
 	}
 	defer service.Close()
-	if err := a.settings.outage.fitTTL(&o.ttl, o.grace, service.Limits().ForDetached()); err != nil {
-		return err
-	}
-	req := o.request(o.name, owner.Self(backend.Detached, nil, o.reason), 0)
-	if err := o.checkLimits(service.Limits(), req); err != nil {
-		return err
-	}
-	began := time.Now()
-	if o.token.value != "" {
-		if renewed, err := a.renewOld(service, o, signals); renewed || err != nil {
-			return err
-		}
-	}
-	if isNull(a.stdout) && o.token.file == "" {
-		a.ui.advise(o.name, "the token goes to /dev/null, so nobody can release the lock before it expires")
-	}
-	waiting := a.waitOptions(service.Limits(), &o.lockFlags, func(string) held.Options { return held.Options{} })
-	if waiting.Wait > 0 {
-		waiting.Wait = max(1, waiting.Wait-time.Since(began))
-	}
-	taken, err := a.take(service, locks.Plan{Requests: []backend.Request{req}, Waiting: waiting}, &o.lockFlags, signals)
+	plan, err := o.plan(a.settings, service.Limits(), owner.Self(backend.Detached, nil, o.reason))
 	if err != nil {
 		return err
 	}
+	if isNull(a.stdout) && o.tokenFile == "" {
+		a.ui.Advise(o.name, "the token goes to /dev/null, so nobody can release the lock before it expires")
+	}
+	plan.Waiting.Progress = waitProgress(a.ui, service.Limits(), func(string) held.Options { return held.Options{} })
+	taken, err := a.take(service, plan, &o.lockFlags, signals)
+	if err != nil {
+		return err
+	}
+	if !taken[0].Owned {
+		a.ui.Detail(o.name, "the token in %s still holds the lock, which was renewed", o.tokenFile)
+	}
 	err = taken[0].HandOver(
-		func(g backend.Grant) error { return a.deliver(o, g) },
-		func(why error) { a.ui.warn(o.name, "could not be released, and expires after --ttl: %v", why) })
+		func(g backend.Grant) error { return a.deliver(o, g, taken[0].Owned) },
+		func(why error) { a.ui.Warn(o.name, "could not be released, and expires after --ttl: %v", why) })
 	if early, ok := errors.AsType[*held.EarlyLossError](err); ok {
 		return lostToken(early)
 	}
 	return err
 }
 
-// deliver passes the token of a new lock to the caller. After an error, the lock is released.
-func (a *app) deliver(o *acquireOptions, g backend.Grant) error {
-	if o.token.file != "" {
-		if err := atomicfile.WritePrivate(o.token.file, []byte(g.Token+"\n")); err != nil {
-			return &exitError{code: exitUnavailable, msg: fmt.Sprintf("cannot write the token, so the lock was released: %v", err)}
-		}
-	}
-	if err := a.announceGrant(o, g); err != nil {
+// deliver prints the token, and tells a person when the lock expires. After an error, a new lock is released.
+func (a *app) deliver(o *acquireOptions, g backend.Grant, isNew bool) error {
+	err := o.printGrant(a.stdout, g)
+	if err != nil && isNew {
 		return &exitError{code: exitUnavailable, msg: fmt.Sprintf("cannot print the token, so the lock was released: %v", err)}
 	}
-	return nil
-}
-
-// announceGrant prints the token, and tells a person when the lock expires.
-func (a *app) announceGrant(o *acquireOptions, g backend.Grant) error {
-	err := a.printGrant(o, g)
 	if err == nil && o.pid == 0 {
 		left := g.Lease.Sent.Add(g.Lease.TTL).Sub(boottime.Now()).Round(time.Second)
-		a.ui.note(o.name, "the lock expires in %s, at %s, unless it is renewed. --ttl sets this time",
+		a.ui.Note(o.name, "the lock expires in %s, at %s, unless it is renewed. --ttl sets this time",
 			text.Short(left), time.Now().Add(left).Format(time.DateTime))
 	}
 	return err
@@ -193,12 +184,12 @@ func isNull(stream any) bool {
 	return err == nil && err2 == nil && os.SameFile(info, null)
 }
 
-func (a *app) printGrant(o *acquireOptions, g backend.Grant) error {
+func (o *acquireOptions) printGrant(out io.Writer, g backend.Grant) error {
 	if !o.json {
-		_, err := fmt.Fprintln(a.stdout, g.Token)
+		_, err := fmt.Fprintln(out, g.Token)
 		return err
 	}
-	return text.WriteJSON(a.stdout, struct {
+	return text.WriteJSON(out, struct {
 		Name      string  `json:"name"`
 		Token     string  `json:"token"`
 		Fence     uint64  `json:"fence"`

@@ -26,7 +26,7 @@ func (a *app) findProcess(o *acquireOptions) (proc.Process, error) {
 	if withOutput { // the script would get the token only after the release
 		return p, &exitError{code: exitUsage, lock: o.name, msg: msg, hint: hint}
 	}
-	a.ui.warn(o.name, "%s", msg)
-	a.ui.followUp(hint)
+	a.ui.Warn(o.name, "%s", msg)
+	a.ui.FollowUp(hint)
 	return p, nil
 }

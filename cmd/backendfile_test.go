@@ -2,6 +2,7 @@ package cmd
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -9,8 +10,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/spf13/pflag"
+
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/internal/limited"
+	"github.com/dlock/dlock/internal/locks/target"
 )
 
 func TestBackendFileForms(t *testing.T) {
@@ -20,7 +24,8 @@ func TestBackendFileForms(t *testing.T) {
 		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		return new(settings).readURL(path)
+		found, err := target.FromFile(path)
+		return found.URL, err
 	}
 	utf16 := strings.Join(strings.Split(url+"\r\n", ""), "\x00") + "\x00"
 	for _, content := range []string{
@@ -68,9 +73,8 @@ func TestNoMessageShowsASecret(t *testing.T) {
 		}
 		var out bytes.Buffer
 		a := newApp(nil, &out, &out)
-		a.ui.verbose = true
-		b, err := a.openFileURL(path)
-		a.ui.flush()
+		b, err := openWith(a, "--backend-file", path)
+		a.ui.Flush()
 		if fmt.Fprint(&out, err); err == nil {
 			opened++
 			fmt.Fprint(&out, b.Limits().Address, backend.Locate(b, "j"), b.Close())
@@ -82,4 +86,18 @@ func TestNoMessageShowsASecret(t *testing.T) {
 	if opened == 0 {
 		t.Error("no URL was valid")
 	}
+}
+
+// openWith opens the lock service that a flag names, and prints all messages.
+func openWith(a *app, flag, value string) (backend.Backend, error) {
+	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
+	addSettingFlags(flags)
+	if err := cmp.Or(flags.Parse([]string{"--verbose", flag, value}), a.loadSettings(flags)); err != nil {
+		return nil, err
+	}
+	service, _, err := a.service()
+	if err != nil {
+		return nil, err
+	}
+	return service.Backend(), nil
 }

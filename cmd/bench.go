@@ -20,6 +20,7 @@ import (
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/bench"
 	"github.com/dlock/dlock/cmd/internal/show/terminal"
+	"github.com/dlock/dlock/internal/locks/target"
 	"github.com/dlock/dlock/internal/text"
 )
 
@@ -147,61 +148,88 @@ func (a *app) bench(o *benchOptions) error {
 	return errors.Join(a.printBench(o, report), page.write(report), a.benchVerdict(report))
 }
 
-// benchServices returns the services named by --backend, or else the default one.
-func (a *app) benchServices(o *benchOptions) ([]bench.Service, error) {
-	self, err := os.Executable()
-	if err != nil {
-		return nil, err
-	}
-	service := func(open func() (backend.Backend, error), env ...string) (bench.Service, error) {
-		b, err := open()
-		if err != nil {
-			return bench.Service{}, err
-		}
-		defer b.Close()
-		if a.settings.namespaceSet {
-			env = append(env, "DLOCK_NAMESPACE="+a.settings.namespace)
-		}
-		return bench.Service{Label: b.Limits().Address, Open: open, Run: func(lock string, ttl time.Duration, command ...string) *exec.Cmd {
-			c := exec.Command(self, append([]string{"run", "--quiet", "--ttl", ttl.String(), lock, "--"}, command...)...)
-			c.Env = append(os.Environ(), env...) // other users see arguments, and a URL may contain a password
-			return c
-		}}, nil
-	}
+// targets returns the services named by --backend, or else the usual one.
+func (o *benchOptions) targets(s settings) (list []target.Target, _ error) {
 	if len(o.backends) == 0 {
-		s, err := service(a.open, a.settings.environ()...)
-		return []bench.Service{s}, err
+		t, err := s.target()
+		return []target.Target{t}, err
 	}
-	var list []bench.Service
 	for _, url := range o.backends {
-		s, err := service(func() (backend.Backend, error) { return a.openURL(url, "--backend") }, "DLOCK_BACKEND="+url)
+		t, err := target.FromURL(url, "--backend")
+		if err == nil {
+			t, err = s.complete(t)
+		}
 		if err != nil {
 			return nil, err
 		}
-		list = append(list, s)
+		list = append(list, t)
 	}
 	return list, nil
 }
 
+// benchServices returns the services to measure.
+func (a *app) benchServices(o *benchOptions) (list []bench.Service, _ error) {
+	self, err := os.Executable()
+	if err != nil {
+		return nil, err
+	}
+	targets, err := o.targets(a.settings)
+	if err != nil {
+		return nil, err
+	}
+	for _, t := range targets {
+		open := func() (backend.Backend, error) {
+			service, err := a.open(t)
+			if err != nil {
+				return nil, err
+			}
+			return service.Backend(), nil
+		}
+		b, err := open()
+		if err != nil {
+			return nil, err
+		}
+		list = append(list, bench.Service{Label: b.Limits().Address, Open: open, Run: func(lock string, ttl time.Duration, command ...string) *exec.Cmd {
+			c := exec.Command(self, append([]string{"run", "--quiet", "--ttl", ttl.String(), lock, "--"}, command...)...)
+			c.Env = environFor(t) // other users see arguments, and a URL may contain a password
+			return c
+		}})
+		b.Close()
+	}
+	return list, nil
+}
+
+// environFor returns an environment in which dlock uses the locks of t.
+func environFor(t target.Target) []string {
+	env := os.Environ()
+	if t.URL != "" {
+		env = append(env, "DLOCK_BACKEND="+t.URL)
+	}
+	if t.NamespaceSet {
+		env = append(env, "DLOCK_NAMESPACE="+t.Namespace)
+	}
+	return env
+}
+
 // progress returns a function that draws a progress bar, or nil without a terminal.
 func (a *app) progress() func(done, total int, what string) {
-	if a.ui.quiet || !terminal.IsTerminal(a.ui.out) {
+	if a.ui.Quiet || !terminal.IsTerminal(a.ui.Out) {
 		return nil
 	}
 	const width = 20
 	return func(done, total int, what string) {
 		if done == total {
-			fmt.Fprint(a.ui.out, "\r\x1b[K")
+			fmt.Fprint(a.ui.Out, "\r\x1b[K")
 			return
 		}
 		full := width * done / total
-		fmt.Fprintf(a.ui.out, "\r\x1b[K[%s%s] %3d %%  %.50s", strings.Repeat("#", full), strings.Repeat(".", width-full), 100*done/total, text.Safe(what))
+		fmt.Fprintf(a.ui.Out, "\r\x1b[K[%s%s] %3d %%  %.50s", strings.Repeat("#", full), strings.Repeat(".", width-full), 100*done/total, text.Safe(what))
 	}
 }
 
 func (a *app) printBench(o *benchOptions, r bench.Report) error {
 	if r.Interrupted && a.progress() != nil {
-		fmt.Fprintln(a.ui.out)
+		fmt.Fprintln(a.ui.Out)
 	}
 	if o.json {
 		e := json.NewEncoder(a.stdout)

@@ -1,53 +1,38 @@
 package cmd
 
 import (
-	"os"
-
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/cmd/internal/ui"
 	"github.com/dlock/dlock/internal/locks/acquire"
 	"github.com/dlock/dlock/internal/locks/cijob"
 	"github.com/dlock/dlock/internal/text"
 )
 
-// followJobToken switches to the settings of the GitHub Action, if that has taken the lock of this token.
-func (a *app) followJobToken(flags flagSet, token string) error {
-	if l, ok := cijob.ByToken(token); ok {
-		return a.followJobLock(flags, l)
-	}
-	return nil
-}
-
-// followJobForRun is followJobToken for a run. Without a token and without a lock service, the name of the job's lock means
-// that lock, and not a local file. The command keeps the variables of its step.
-func (a *app) followJobForRun(flags flagSet, o *runOptions) error {
-	l, ok := cijob.ByToken(o.token.value)
-	if o.token.value == "" && o.path == "" && len(o.also)+len(o.alsoShared) == 0 {
-		l, ok = cijob.ByName(o.name)
-		ok = ok && a.usesDefaultLocks() && (!a.settings.namespaceSet || a.settings.namespace == l.Namespace)
-	}
+// followJobToken switches to the variables of the GitHub Action, if that has taken the lock of this token. Call it before
+// settings.target. Flags still take precedence.
+func followJobToken(u *ui.Printer, token string) {
+	l, ok := cijob.ByToken(token)
 	if !ok {
-		return nil
+		return
 	}
-	o.env = os.Environ()
-	return a.followJobLock(flags, l)
-}
-
-func (a *app) usesDefaultLocks() bool {
-	_, err := os.Lstat(a.machineFile)
-	return a.settings.backendSource == "" && os.IsNotExist(err)
-}
-
-// followJobLock reads the settings again, with the variables that took the lock. Flags still take precedence.
-func (a *app) followJobLock(flags flagSet, l cijob.Lock) error {
 	if err := l.UseSettings(); err != nil { // as for another user, or in another container
-		a.ui.progress(l.Name, "using the settings of this step, since those of the action cannot be read: %v", err)
-		return nil
+		u.Progress(l.Name, "using the settings of this step, since those of the action cannot be read: %v", err)
 	}
-	a.settings.backendSource, a.settings.emptyNamespace = "", false
-	if !flags.Changed("namespace") {
-		a.settings.namespace = ""
+}
+
+// jobToken returns the token for followJobToken. Without a token and without a lock service, the name of the job's lock
+// means that lock, and not a local file.
+func (o *runOptions) jobToken(s settings) string {
+	if o.token.value != "" || o.path != "" || len(o.also)+len(o.alsoShared) > 0 {
+		return o.token.value
 	}
-	return a.loadSettings(flags)
+	l, found := cijob.ByName(o.name)
+	namespace := lookup(s.flags, "namespace")
+	sameNamespace := namespace.by == notGiven || namespace.value == l.Namespace
+	if found && sameNamespace && s.usesDefaultLocks() {
+		return l.Token
+	}
+	return ""
 }
 
 // keepsJobLock reports whether this process renews the lock of the action, and must release it in the end.
@@ -57,10 +42,10 @@ func keepsJobLock(token string) bool {
 }
 
 // noteJobRelease keeps the action from taking a release by its own job for a loss.
-func (a *app) noteJobRelease(token string) {
+func noteJobRelease(u *ui.Printer, token string) {
 	if l, ok := cijob.ByToken(token); ok {
 		if err := l.NoteRelease(); err != nil {
-			a.ui.warn(l.Name, "released, but the action cannot be told, and will report a loss: %v", err)
+			u.Warn(l.Name, "released, but the action cannot be told, and will report a loss: %v", err)
 		}
 	}
 }

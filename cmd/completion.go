@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/dlock/dlock/backend/services"
+	"github.com/dlock/dlock/cmd/internal/mistakes"
 	"github.com/dlock/dlock/internal/text"
 )
 
@@ -75,14 +76,14 @@ func (a *app) completeNames(c *cobra.Command, args []string, word string) ([]str
 	if len(args) > 0 && c.Name() != "inspect" && c.Name() != "forget" || a.loadSettings(c.Flags()) != nil {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
-	service, err := a.service()
+	service, _, err := a.service()
 	if err != nil {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
 	defer service.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
-	list, _ := service.Glance(ctx)
+	list, _ := service.InspectOnce(ctx)
 	var names []string
 	for _, s := range list {
 		if text.ShellQuote(s.Name) == s.Name {
@@ -100,7 +101,7 @@ func completeCommand(before []string, word string) ([]string, cobra.ShellCompDir
 		for _, dir := range filepath.SplitList(os.Getenv("PATH")) {
 			entries, _ := os.ReadDir(dir)
 			for _, e := range entries {
-				if name := e.Name(); strings.HasPrefix(name, word) && text.ShellQuote(name) == name && isProgram(dir+"/"+name) {
+				if name := e.Name(); strings.HasPrefix(name, word) && text.ShellQuote(name) == name && mistakes.IsProgram(dir+"/"+name) {
 					programs = append(programs, name)
 				}
 			}

@@ -8,7 +8,6 @@ import (
 	"os/signal"
 	"slices"
 	"syscall"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -42,7 +41,7 @@ Compare them on two hosts to see whether both use the same lock.
 ` + doctorExitCodes
 
 func newDoctorCmd(a *app, runF func(*doctorOptions) error) *cobra.Command {
-	o := &doctorOptions{name: "NAME", ttl: duration(30 * time.Second)}
+	o := &doctorOptions{name: "NAME", ttl: duration(locks.DefaultTTL)}
 	c := &cobra.Command{
 		Use:   "doctor [flags] [NAME]",
 		Short: "Check your setup and suggest fixes",
@@ -59,7 +58,7 @@ func newDoctorCmd(a *app, runF func(*doctorOptions) error) *cobra.Command {
 			if err := backend.CheckName(o.name); err != nil {
 				return err
 			}
-			if err := flagFromEnv(c.Flags(), "ttl", "DLOCK_TTL"); err != nil {
+			if err := fromVariables(c.Flags(), "ttl"); err != nil {
 				return err
 			}
 			if runF != nil {
@@ -77,33 +76,36 @@ func newDoctorCmd(a *app, runF func(*doctorOptions) error) *cobra.Command {
 }
 
 func (a *app) doctor(o *doctorOptions) error {
-	b, err := a.open()
+	service, t, err := a.service()
 	if err != nil {
 		return err
 	}
-	defer b.Close()
-	limits := a.serviceOf(b).Limits()
-	contradiction := a.settings.outage.fitTTL(&o.ttl, defaultGrace, limits) // the report explains it first
-	if err := checkTTL(o.ttl, limits); err != nil {
+	defer service.Close()
+	b, limits := service.Backend(), service.Limits()
+	ttl, contradiction := a.settings.chooseTTL(o.ttl, defaultGrace, limits) // the report explains it first
+	if err := checkTTL(ttl, limits); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(untilSignal(), locks.RequestLimit)
 	defer cancel()
-	jobs := doctor.Options{TTL: time.Duration(o.ttl), Outage: limits.Outage}
+	jobs := doctor.Options{TTL: ttl, Outage: limits.Outage}
 	if o.named {
 		jobs.Name = o.name
 	}
-	checks := append(doctor.Examine(ctx, b, jobs), a.checkBackendFile()...)
+	checks := doctor.Examine(ctx, b, jobs)
+	if t.File != "" {
+		checks = append(checks, doctor.CheckBackendFile(t.File, t.URL)...)
+	}
 	if stopped, ok := errors.AsType[*interrupt.SignalError](context.Cause(ctx)); ok {
 		return stopped
 	}
-	if a.ui.quiet && !o.json && verdict(checks, o.strict) == nil {
+	if a.ui.Quiet && !o.json && verdict(checks, o.strict) == nil {
 		return contradiction
 	}
 	place := backend.Locate(b, o.name)
 	for i, l := range place {
 		if l.Source == "URL" && !limits.Implicit {
-			place[i].Source = "URL from " + cmp.Or(a.settings.backendFile, a.settings.backendSource, a.machineFile)
+			place[i].Source = "URL from " + t.Source
 		}
 	}
 	if o.json {
@@ -115,19 +117,6 @@ func (a *app) doctor(o *doctorOptions) error {
 		return err
 	}
 	return cmp.Or(contradiction, verdict(checks, o.strict))
-}
-
-// checkBackendFile checks the file that names the lock service, if there is one.
-func (a *app) checkBackendFile() []backend.Check {
-	path := a.settings.backendFile
-	if a.settings.backendSource == "" {
-		path = a.machineFile
-	}
-	url, err := a.settings.readURL(path)
-	if err != nil {
-		return nil
-	}
-	return doctor.CheckBackendFile(path, url)
 }
 
 // untilSignal returns a context that a signal ends, so that the test lock is still released.

@@ -1,6 +1,7 @@
 package cmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,9 +12,10 @@ import (
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/cmd/internal/job/interrupt"
 	"github.com/dlock/dlock/cmd/internal/job/session"
+	"github.com/dlock/dlock/cmd/internal/mistakes"
 	"github.com/dlock/dlock/cmd/internal/show/status"
 	"github.com/dlock/dlock/internal/held"
-	"github.com/dlock/dlock/internal/text"
+	"github.com/dlock/dlock/internal/locks/target"
 	"github.com/dlock/dlock/runner"
 )
 
@@ -115,24 +117,28 @@ func (a *app) exitCode(err error) int {
 	e := a.explain("", err)
 	switch {
 	case e.urgent && e.code == 0:
-		a.ui.warn(e.lock, "%s", e.msg)
-	case e.msg == "" || e.mild && !e.urgent && a.ui.quiet:
+		a.ui.Warn(e.lock, "%s", e.msg)
+	case e.msg == "" || e.mild && !e.urgent && a.ui.Quiet:
 	case e.code == 0: // busy, with --busy-exit-code 0
-		a.ui.progress(e.lock, "%s", e.msg)
+		a.ui.Progress(e.lock, "%s", e.msg)
 	default:
-		a.ui.fail(e.lock, e.msg, e.hint)
+		a.ui.Fail(e.lock, e.msg, e.hint)
 	}
 	if e.die != 0 {
-		a.ui.flush()
+		a.ui.Flush()
 		runner.Die(e.die)
 	}
 	return e.code
 }
 
-// explain maps every error to an exit code and a hint.
+// explain maps every error to an exit code and a hint, and nil to nil.
 func (a *app) explain(lock string, err error) *exitError {
+	if err == nil {
+		return nil
+	}
 	var (
 		exit    *exitError
+		mistake *mistakes.Error
 		stopped *interrupt.SignalError
 		start   *runner.StartError
 		early   *held.EarlyLossError
@@ -143,10 +149,16 @@ func (a *app) explain(lock string, err error) *exitError {
 	switch {
 	case errors.As(err, &exit):
 		return exit
+	case errors.As(err, &mistake):
+		return &exitError{code: cmp.Or(mistake.Code, exitUsage), lock: mistake.Lock, msg: mistake.Msg, hint: mistake.Hint}
+	case errors.As(err, new(target.SettingError)):
+		return &exitError{code: exitUsage, msg: err.Error()}
+	case errors.As(err, new(target.NoDefaultError)):
+		e.code = exitUnavailable
 	case errors.As(err, &stopped):
 		return &exitError{code: 128 + int(stopped.Signal), die: dieOf(stopped.Signal), outcome: outcomeSignal}
 	case errors.As(err, &start):
-		e.code, e.hint = start.Code, startHint(start)
+		e.code, e.hint = start.Code, mistakes.StartHint(start)
 	case errors.As(err, &early):
 		e.code, e.msg = exitLost, "lost before the command started: "+e.msg
 	case errors.As(err, &busy):
@@ -157,12 +169,12 @@ func (a *app) explain(lock string, err error) *exitError {
 		e.code, e.hint = exitUsage, "to stop that process and free the lock: "+a.settings.next("release --force", lock)
 	case errors.Is(err, backend.ErrNewerFormat):
 		e.code, e.hint = exitUnavailable, "compare the hosts that use this lock: dlock version"
-	case a.path != "" && errors.Is(err, backend.ErrDenied): // doctor would check another place
+	case a.settings.path() != "" && errors.Is(err, backend.ErrDenied): // doctor would check another place
 		e.code = exitDenied
-	case a.path != "" && errors.Is(err, backend.ErrUnavailable):
+	case a.settings.path() != "" && errors.Is(err, backend.ErrUnavailable):
 		e.code = exitUnavailable
 	case errors.Is(err, backend.ErrDenied):
-		e.code, e.hint = exitDenied, "check the user that runs dlock, and its rights; for details: "+a.settings.next("doctor")
+		e.code, e.hint = exitDenied, "for details: "+a.settings.next("doctor")
 	case errors.Is(err, backend.ErrInvalid), errors.Is(err, backend.ErrUnsupported):
 		e.code = exitUsage
 	case errors.Is(err, backend.ErrUnavailable), errors.Is(err, context.DeadlineExceeded):
@@ -179,7 +191,7 @@ func (a *app) explain(lock string, err error) *exitError {
 func (a *app) busy(lock string, busy *backend.BusyError, code int) *exitError {
 	e := &exitError{
 		code: code, lock: lock, mild: true, outcome: outcomeBusy, msg: "busy: " + status.DescribeHolders(busy.Holders, busy.Ahead),
-		hint: "wait for it with -w 5m; for details: " + a.inspectCommand(lock),
+		hint: "wait for it with -w 5m; for details: " + a.settings.inspectCommand(lock),
 	}
 	for _, h := range busy.Holders {
 		if status.Stuck(h) {
@@ -190,14 +202,6 @@ func (a *app) busy(lock string, busy *backend.BusyError, code int) *exitError {
 		e.hint = "" // the user accepts a busy lock
 	}
 	return e
-}
-
-// inspectCommand returns the command that shows a lock.
-func (a *app) inspectCommand(lock string) string {
-	if a.path != "" {
-		return "dlock inspect --path " + text.ShellQuote(a.path)
-	}
-	return a.settings.next("inspect", lock)
 }
 
 // dieOf returns the signal that must end dlock itself after Ctrl-C in a terminal, so that a shell

@@ -13,9 +13,11 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/services"
+	"github.com/dlock/dlock/cmd/internal/mistakes"
 	"github.com/dlock/dlock/internal/locks/schedule"
 )
 
@@ -60,8 +62,8 @@ func TestRunFlags(t *testing.T) {
 		"-e j true":                           func(o *runOptions) { o.exclusive = true },
 		"--slots 3 j true":                    func(o *runOptions) { o.slots, o.slotsSet = 3, true },
 		"-E 0 j true":                         func(o *runOptions) { o.busyCode = 0 },
-		"--ttl 1h j true":                     func(o *runOptions) { o.ttl, o.ttlSet = duration(time.Hour), true },
-		"--grace 0 j true":                    func(o *runOptions) { o.grace, o.graceSet = 0, true },
+		"--ttl 1h j true":                     func(o *runOptions) { o.ttl = duration(time.Hour) },
+		"--grace 0 j true":                    func(o *runOptions) { o.grace = 0 },
 		"--once-per 30 j true":                func(o *runOptions) { o.oncePer = every("30", 30*time.Second, false) },
 		"--once-per 1h --retry-failed j true": func(o *runOptions) { o.oncePer = every("1h", time.Hour, true) },
 		"--max-run 2h j true":                 func(o *runOptions) { o.maxRun = duration(2 * time.Hour) },
@@ -86,9 +88,11 @@ func TestRunFlags(t *testing.T) {
 		"-- -n true":                          func(o *runOptions) { o.name, o.afterDash = "-n", true },
 	} {
 		want := &runOptions{
-			lockFlags: lockFlags{ttl: duration(30 * time.Second), busyCode: exitBusy},
-			report:    reportFlags{fd: -1},
-			name:      "j", command: []string{"true"}, grace: duration(5 * time.Second), onLost: "kill", background: "wait",
+			jobOptions: jobOptions{
+				lockFlags: lockFlags{ttl: duration(30 * time.Second), busyCode: exitBusy},
+				name:      "j", grace: duration(5 * time.Second), onLost: "kill", background: "wait",
+			},
+			report: reportFlags{fd: -1}, command: []string{"true"},
 			named: strings.Contains(line, "j -- "),
 		}
 		change(want)
@@ -118,6 +122,7 @@ func TestRunVariables(t *testing.T) {
 func TestOtherFlags(t *testing.T) {
 	withoutVariables(t)
 	lock := lockFlags{ttl: duration(30 * time.Second), busyCode: exitBusy}
+	job := jobOptions{lockFlags: lock, grace: duration(5 * time.Second), name: "j"}
 	token := tokenFlags{name: "j", token: tokenSource{value: "t"}}
 	var got any
 	a := quietApp()
@@ -126,10 +131,10 @@ func TestOtherFlags(t *testing.T) {
 		line    string
 		want    any
 	}{
-		{newAcquireCmd(a, func(o *acquireOptions) error { got = *o; return nil }), "j", acquireOptions{lockFlags: lock, grace: duration(5 * time.Second), name: "j"}},
-		{newAcquireCmd(a, func(o *acquireOptions) error { got = *o; return nil }), "j --json", acquireOptions{lockFlags: lock, grace: duration(5 * time.Second), name: "j", json: true}},
+		{newAcquireCmd(a, func(o *acquireOptions) error { got = *o; return nil }), "j", acquireOptions{jobOptions: job}},
+		{newAcquireCmd(a, func(o *acquireOptions) error { got = *o; return nil }), "j --json", acquireOptions{jobOptions: job, json: true}},
 		{newRenewCmd(a, func(o *renewOptions) error { got = *o; return nil }), "j t", renewOptions{tokenFlags: token}},
-		{newRenewCmd(a, func(o *renewOptions) error { got = *o; return nil }), "--ttl 5s j t", renewOptions{tokenFlags: token, ttl: duration(5 * time.Second), ttlSet: true}},
+		{newRenewCmd(a, func(o *renewOptions) error { got = *o; return nil }), "--ttl 5s j t", renewOptions{tokenFlags: token, ttl: duration(5 * time.Second)}},
 		{newReleaseCmd(a, func(o *releaseOptions) error { got = *o; return nil }), "j t", releaseOptions{tokenFlags: token}},
 		{newReleaseCmd(a, func(o *releaseOptions) error { got = *o; return nil }), "--force --now -y j t", releaseOptions{tokenFlags: token, force: true, now: true, yes: true}},
 		{newInspectCmd(a, func(o *inspectOptions) error { got = *o; return nil }), "a b --json", inspectOptions{names: []string{"a", "b"}, json: true, format: formatJSON, interval: duration(2 * time.Second)}},
@@ -198,10 +203,10 @@ func TestChoiceOfBackend(t *testing.T) {
 // backendOf returns the address of the lock service that dlock chooses, or the exit code of its error.
 func backendOf(machineFile string, args []string) (address string, code int) {
 	a := quietApp()
-	a.machineFile = machineFile
+	a.settings.machineFile = machineFile
 	root := newRootCmd(a)
 	root.AddCommand(&cobra.Command{Use: "which", RunE: func(*cobra.Command, []string) error {
-		b, err := a.open()
+		b, _, err := a.service()
 		if err == nil {
 			address = b.Limits().Address
 		}
@@ -216,30 +221,6 @@ func TestNoMachineFileMeansTheDefault(t *testing.T) {
 	got, code := backendOf(filepath.Join(t.TempDir(), "none"), nil)
 	if code != 0 || !strings.HasSuffix(got, "/dlock") {
 		t.Errorf("got %q, code %d", got, code)
-	}
-}
-
-func TestVariablesOfSettings(t *testing.T) {
-	for _, c := range []struct {
-		env  map[string]string
-		want func(settings) bool // nil for an error
-	}{
-		{map[string]string{"DLOCK_QUIET": "1"}, func(p settings) bool { return p.quiet }},
-		{map[string]string{"DLOCK_QUIET": "no"}, func(p settings) bool { return !p.quiet }},
-		{map[string]string{"DLOCK_QUIET": ""}, func(p settings) bool { return !p.quiet }},
-		{map[string]string{"DLOCK_QUIET": "perhaps"}, nil},
-		{map[string]string{"DLOCK_LOG_FORMAT": "json"}, func(p settings) bool { return p.logFormat == "json" }},
-		{map[string]string{"DLOCK_LOG_FORMAT": "xml"}, nil},
-		{map[string]string{"DLOCK_NAMESPACE": "team"}, func(p settings) bool { return p.namespace == "team" && p.namespaceSet }},
-		{map[string]string{"DLOCK_NAMESPACE": ""}, func(p settings) bool { return p.namespace == "" && p.namespaceSet }},
-		{map[string]string{"DLOCK_NAMESPACE": "\x01"}, nil},
-	} {
-		root := newRootCmd(quietApp())
-		p := settings{logFormat: "text"}
-		err := p.fromEnv(root.PersistentFlags(), func(name string) (string, bool) { v, ok := c.env[name]; return v, ok })
-		if c.want == nil != (err != nil) || c.want != nil && !c.want(p) {
-			t.Errorf("%v: %+v, %v", c.env, p, err)
-		}
 	}
 }
 
@@ -325,7 +306,7 @@ func FuzzOpenURL(f *testing.F) {
 			return // what follows would not be part of the password
 		}
 		raw := services.Names()[int(scheme)%len(services.Names())] + "://u:" + before + secret + after + "@" + end
-		b, err := a.openURL(raw, "--backend")
+		b, err := openWith(a, "--backend", raw)
 		if err != nil {
 			if e := a.explain("", err); e.code != exitUsage || strings.Contains(e.msg+e.hint, secret) {
 				t.Errorf("%s: %v", raw, err)
@@ -374,4 +355,24 @@ func FuzzParseDuration(f *testing.F) {
 			t.Errorf("%q is %v, which reads as %v, %v", s, d, again, err)
 		}
 	})
+}
+
+// TestRepeatedFlags: the command in a hint can be pasted, and contains no password.
+func TestRepeatedFlags(t *testing.T) {
+	for want, args := range map[string][]string{
+		"": nil,
+		" --backend redis://h --namespace 'my team'": {"--namespace", "my team", "-b", "redis://h"},
+		" --backend-file '/etc/my locks'":            {"--backend-file", "/etc/my locks"},
+		" --backend URL":                             {"-b", "redis://:s3cret@h"},
+		" --backend URL --namespace ''":              {"-b", "redis://h/?sentinel-password=x", "--namespace="},
+	} {
+		flags := pflag.NewFlagSet("", pflag.ContinueOnError)
+		addSettingFlags(flags)
+		if err := flags.Parse(args); err != nil {
+			t.Fatal(err)
+		}
+		if got := mistakes.Suggest(flags, "inspect"); got != "dlock inspect"+want {
+			t.Errorf("%q: %q, want %q", args, got, want)
+		}
+	}
 }

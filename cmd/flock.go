@@ -41,9 +41,9 @@ func newFlockCmd(a *app) *cobra.Command {
 		Example:            flockExamples,
 		DisableFlagParsing: true, // the flags below serve the help and the completions
 		ValidArgsFunction:  completeFlock,
-		PersistentPreRun:   func(*cobra.Command, []string) { a.settingsLoaded = true },
+		PersistentPreRun:   func(c *cobra.Command, _ []string) { a.settings.flags = c.Flags() },
 		RunE: func(c *cobra.Command, args []string) error {
-			switch code, request := flock.Run(args, a.stdout, a.ui.out); request {
+			switch code, request := flock.Run(args, a.stdout, a.ui.Out); request {
 			case flock.Help:
 				return c.Help()
 			case flock.Version:
@@ -69,7 +69,7 @@ func newFlockCmd(a *app) *cobra.Command {
 // hideSettings keeps the flags that all other subcommands inherit out of the help.
 func hideSettings(flags flagSet) {
 	common := pflag.NewFlagSet("", pflag.ContinueOnError)
-	new(settings).addFlags(common)
+	addSettingFlags(common)
 	common.VisitAll(func(f *pflag.Flag) { f.Hidden = true })
 	flags.AddFlagSet(common)
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/cmd/internal/mistakes"
 	"github.com/dlock/dlock/cmd/internal/show/status"
 	"github.com/dlock/dlock/internal/locks"
 	"github.com/dlock/dlock/internal/text"
@@ -74,7 +75,7 @@ func (o *forgetOptions) check(flags flagSet) error {
 
 // forget removes the selected locks. One that cannot be removed does not keep the others, unless the service is down.
 func (a *app) forget(o *forgetOptions) (failure error) {
-	service, err := a.service()
+	service, _, err := a.service()
 	if err != nil {
 		return err
 	}
@@ -86,8 +87,8 @@ func (a *app) forget(o *forgetOptions) (failure error) {
 	}
 	count := 0
 	for _, s := range list {
-		if isMisplacedURL(s) {
-			a.warnMisplacedURL(s.Name, "forget")
+		if mistakes.IsMisplacedURL(s) {
+			mistakes.WarnMisplacedURL(a.ui, s.Name, "forget")
 			continue
 		}
 		selected, err := selection.Selects(s)
@@ -102,13 +103,13 @@ func (a *app) forget(o *forgetOptions) (failure error) {
 		case err != nil:
 			failure = &exitError{code: a.exitCode(a.notForgotten(s.Name, err))}
 		case selected && status.IsUnknown(s):
-			a.ui.announce(s.Name, "unknown name, so there is nothing to forget. To see all locks: %s", a.settings.next("inspect"))
+			a.ui.Announce(s.Name, "unknown name, so there is nothing to forget. To see all locks: %s", a.settings.next("inspect"))
 		case selected:
 			count++
 		}
 	}
 	if !o.dryRun {
-		a.ui.note("", "locks removed: %d", count)
+		a.ui.Note("", "locks removed: %d", count)
 	}
 	return failure
 }

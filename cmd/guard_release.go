@@ -1,11 +1,7 @@
 package cmd
 
 import (
-	"context"
-	"errors"
-	"io"
 	"os"
-	"slices"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -13,39 +9,27 @@ import (
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/cmd/internal/job/crash"
 	"github.com/dlock/dlock/internal/locks"
+	"github.com/dlock/dlock/internal/locks/target"
 	"github.com/dlock/dlock/runner"
 )
 
-// origin says where the URL of the open lock service came from.
-type origin struct {
-	url  string
-	file string // that contains the URL, or ""
-}
-
-// freeableAfterCrash reports whether the run owns its locks, and needs them no longer when the guard has killed its job.
-func (o *runOptions) freeableAfterCrash() bool {
-	return o.token.value == "" && !o.reentrant && o.minHold == 0 && o.onLost != "warn" && o.background != "ignore"
-}
-
 // prepareCrash makes the guard free the locks if this process is killed. Otherwise they end with their leases.
-func (a *app) prepareCrash(guard *runner.Guard, service *locks.Service, taken []locks.Lock) {
-	if !taken[0].Lease().Ends() {
+func (j *job) prepareCrash(t target.Target, taken []locks.Lock) {
+	switch first := taken[0]; {
+	case !first.Owned, first.MinHold > 0:
+		return // the lock is meant to outlast this run
+	case j.opts.onLost == "warn", j.opts.background == "ignore":
+		return // processes of the job may go on
+	case !first.Lease().Ends():
 		return // the kernel frees the locks
 	}
-	run := crash.Run{
-		Outage: service.Limits().Outage, URL: a.origin.url, URLFile: a.origin.file,
-		Namespace: a.settings.namespace, NamespaceSet: a.settings.namespaceSet,
-		Env: os.Environ(), JSON: a.ui.json, Quiet: a.ui.quiet, Verbose: a.ui.verbose,
-	}
-	if a.settings.piped != nil { // it cannot be read again
-		run.URLFile = ""
-	}
+	run := crash.Run{Target: t, Env: os.Environ(), JSON: j.ui.JSON, Quiet: j.ui.Quiet, Verbose: j.ui.Verbose}
 	run.Dir, _ = os.Getwd() // it may have been removed
 	for _, l := range taken {
 		run.Locks = append(run.Locks, locks.Taken{Name: l.Name, Token: l.Grant().Token})
 	}
-	if err := guard.SetCleanup(run.Encode()); err != nil {
-		a.ui.detail(taken[0].Name, "if dlock is killed, the lock stays busy until its lease ends: %v", err)
+	if err := j.guard.SetCleanup(run.Encode()); err != nil {
+		j.ui.Detail(taken[0].Name, "if dlock is killed, the lock stays busy until its lease ends: %v", err)
 	}
 }
 
@@ -53,7 +37,7 @@ func (a *app) prepareCrash(guard *runner.Guard, service *locks.Service, taken []
 // the locks, and do nothing else.
 func init() {
 	if runner.IsCleanup() {
-		os.Exit(newApp(os.Stdin, io.Discard, os.Stderr).freeAfterCrash())
+		os.Exit(freeAfterCrash())
 	}
 }
 
@@ -62,53 +46,30 @@ const sharedStderrLimit = 2 * time.Second
 
 // freeAfterCrash is the work of the dlock that the guard starts. A failure only delays the next holder, so only people
 // are told.
-func (a *app) freeAfterCrash() (code int) {
-	defer a.ui.flush()
+func freeAfterCrash() (code int) {
+	u := newPrinter(os.Stderr)
+	defer u.Flush()
 	defer backend.StopLogins()
 	silenceLibraries()
 	backend.SeparateLogins()
-	run, err := crash.Decode(a.stdin)
+	run, err := crash.Decode(os.Stdin)
 	if err != nil {
-		return a.exitCode(usageError("%v", err))
+		u.Fail("", err.Error(), "")
+		return exitUsage
 	}
 	run.Enter()
-	a.ui.json, a.ui.quiet, a.ui.verbose = run.JSON, run.Quiet, run.Verbose
-	if !a.ui.forPeople() {
+	u.JSON, u.Quiet, u.Verbose = run.JSON, run.Quiet, run.Verbose
+	if !u.ForPeople() {
 		time.AfterFunc(sharedStderrLimit, func() { _ = unix.Dup2(unix.Stdout, unix.Stderr) }) // nobody reads our stdout
 	}
-	for i, err := range freeLocks(run) {
+	for i, err := range run.Free() {
 		if err != nil {
-			a.ui.advise(run.Locks[i].Name, "could not be freed after the crash of dlock, and stays busy until its lease ends: %v", err)
+			u.Advise(run.Locks[i].Name, "could not be freed after the crash of dlock, and stays busy until its lease ends: %v", err)
 			code = exitUnavailable
 		}
 	}
 	if code == 0 {
-		a.ui.detail(run.Locks[0].Name, "freed after the crash of dlock")
+		u.Detail(run.Locks[0].Name, "freed after the crash of dlock")
 	}
 	return code
-}
-
-// freeLocks returns an error, or nil, for each lock of a run. If the service refuses the credentials, it takes new ones
-// from the backend file.
-func freeLocks(run crash.Run) []error {
-	a := newApp(nil, io.Discard, io.Discard) // the run has printed all warnings about its settings
-	a.settings.namespace, a.settings.namespaceSet = run.Namespace, run.NamespaceSet
-	b, err := a.openURL(run.URL, "the URL of the lock service")
-	if err != nil {
-		return slices.Repeat([]error{err}, len(run.Locks))
-	}
-	errs := freeThrough(b, run)
-	if run.URLFile == "" || !errors.Is(errors.Join(errs...), backend.ErrDenied) {
-		return errs
-	}
-	if again, err := a.openFileURL(run.URLFile); err == nil && again.Limits().Address == b.Limits().Address {
-		return freeThrough(again, run)
-	}
-	return errs
-}
-
-func freeThrough(b backend.Backend, run crash.Run) []error {
-	service := locks.Open(b)
-	defer service.Close()
-	return service.FreeCrashed(context.Background(), run.Locks, run.Outage)
 }

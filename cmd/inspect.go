@@ -13,10 +13,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/file"
+	"github.com/dlock/dlock/cmd/internal/mistakes"
 	"github.com/dlock/dlock/cmd/internal/show/status"
 	"github.com/dlock/dlock/cmd/internal/show/terminal"
 	"github.com/dlock/dlock/internal/atomicfile"
+	"github.com/dlock/dlock/internal/locks"
 	"github.com/dlock/dlock/internal/locks/schedule"
 	"github.com/dlock/dlock/internal/text"
 )
@@ -84,7 +85,7 @@ func newInspectCmd(a *app, runF func(*inspectOptions) error) *cobra.Command {
 		Long:    inspectLong,
 		RunE: func(c *cobra.Command, args []string) error {
 			o.names = distinct(args)
-			o.quiet = a.settings.quiet && c.Flags().Changed("quiet") // $DLOCK_QUIET does not count here
+			o.quiet = isOn(c.Flags(), "quiet") // $DLOCK_QUIET does not count here
 			if err := o.check(c.Flags()); err != nil {
 				return err
 			}
@@ -157,13 +158,14 @@ func distinct(names []string) (list []string) {
 	return list
 }
 
-func (a *app) look(ctx context.Context, o *inspectOptions, b backend.Backend) status.Report {
-	s := a.serviceOf(b)
+func (a *app) look(ctx context.Context, o *inspectOptions, s *locks.Service, namespace string) status.Report {
 	inspect := s.Inspect
 	if o.watch {
-		inspect = s.Glance // it shows the outage, and asks again
+		inspect = s.InspectOnce // it shows the outage, and asks again
+	} else if o.health {
+		inspect = s.InspectPatiently
 	}
-	r := status.Look(ctx, inspect, s.Limits(), a.settings.namespace, o.names...)
+	r := status.Look(ctx, inspect, s.Limits(), namespace, o.names...)
 	r.Path = o.path != ""
 	if len(o.names) == 0 {
 		r.Locks = slices.DeleteFunc(r.Locks, schedule.OnlyBookkeeping)
@@ -175,57 +177,48 @@ func (a *app) look(ctx context.Context, o *inspectOptions, b backend.Backend) st
 // hideMisplacedURLs shortens each name in list that is a misplaced URL. It warns only once.
 func (a *app) hideMisplacedURLs(o *inspectOptions, list []backend.Status) {
 	for i, s := range list {
-		if !isMisplacedURL(s) {
+		if !mistakes.IsMisplacedURL(s) {
 			continue
 		}
-		list[i].Name = schemeOnly(s.Name)
+		list[i].Name = mistakes.SchemeOnly(s.Name)
 		if !o.quiet && !o.warnedOfURL {
 			o.warnedOfURL = true
-			a.warnMisplacedURL(s.Name, "inspect")
+			mistakes.WarnMisplacedURL(a.ui, s.Name, "inspect")
 		}
 	}
-}
-
-// openInspected opens the lock service. With --path, it makes that path the only name.
-func (a *app) openInspected(o *inspectOptions) (backend.Backend, error) {
-	if o.path == "" {
-		return a.open()
-	}
-	p, err := file.NewPath(o.path)
-	if err != nil {
-		return nil, err
-	}
-	o.names, a.settings.namespace = []string{p.Name()}, ""
-	return p, nil
 }
 
 func (a *app) inspect(o *inspectOptions) error {
-	b, err := a.openInspected(o)
+	service, t, err := a.service()
 	if err != nil {
 		if o.format == formatPrometheus && o.output != "" {
 			_ = os.Remove(o.output) // it would still say that the service works
 		}
 		return err
 	}
-	defer b.Close()
-	if o.watch {
-		return a.watch(o, b)
+	defer service.Close()
+	if name, ok := nameOfPath(service); ok {
+		o.names = []string{name}
 	}
-	r := a.look(context.Background(), o, b)
+	look := func(ctx context.Context) status.Report { return a.look(ctx, o, service, t.Namespace) }
+	if o.watch {
+		return a.watch(o, look)
+	}
+	r := look(context.Background())
 	switch {
 	case r.Err != nil && o.format == formatPrometheus && o.output != "":
 		return errors.Join(a.emit(o, r), r.Err) // the file says that the service is down
 	case r.Err != nil:
 		return r.Err
 	case o.health:
-		return a.checkHealth(o, r, func() status.Report { return a.look(context.Background(), o, b) })
+		return a.checkHealth(o, r, func() status.Report { return look(context.Background()) })
 	case o.quiet:
 		return cmp.Or(a.unreadable(r.Locks), allHeld(r.Locks))
 	case o.format == formatText && o.output == "":
 		for _, name := range o.names {
-			a.hintElsewhere(b, name)
-			if path := meantPath(b.Limits(), name); path != "" && o.path == "" {
-				a.ui.hint("this is a lock name and not a file. To see the lock of that file: dlock inspect --path %s", text.ShellQuote(path))
+			mistakes.HintElsewhere(a.ui, service.Backend(), name)
+			if path := mistakes.MeantPath(service.Limits(), name); path != "" && o.path == "" {
+				a.ui.Hint("this is a lock name and not a file. To see the lock of that file: dlock inspect --path %s", text.ShellQuote(path))
 			}
 		}
 	}

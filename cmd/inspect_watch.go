@@ -9,7 +9,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/cmd/internal/job/interrupt"
 	"github.com/dlock/dlock/cmd/internal/show/status"
 	"github.com/dlock/dlock/cmd/internal/show/terminal"
@@ -19,13 +18,13 @@ import (
 type watcher struct {
 	*app
 	opts    *inspectOptions
-	b       backend.Backend
+	read    func(context.Context) status.Report
 	display *status.Display // nil if the output is not redrawn in place
 }
 
 // watch shows the locks until a signal ends dlock.
-func (a *app) watch(o *inspectOptions, b backend.Backend) error {
-	w := &watcher{app: a, opts: o, b: b}
+func (a *app) watch(o *inspectOptions, read func(context.Context) status.Report) error {
+	w := &watcher{app: a, opts: o, read: read}
 	wanted := []os.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT}
 	if o.format == formatText && o.output == "" && terminal.IsTerminal(a.stdout) && os.Getenv("TERM") != "dumb" {
 		w.display = &status.Display{Out: a.stdout, Details: len(o.names) > 0}
@@ -46,7 +45,7 @@ func (w *watcher) run(signals <-chan os.Signal) error {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	looked := make(chan status.Report, 1)
-	look := func() { looked <- w.look(ctx, w.opts, w.b) }
+	look := func() { looked <- w.read(ctx) }
 	go look()
 	next := time.NewTimer(time.Duration(w.opts.interval))
 	defer next.Stop()
@@ -92,11 +91,11 @@ func (w *watcher) show(r status.Report) error {
 		return w.display.Show(r)
 	case w.opts.output != "":
 		if err := w.emit(w.opts, r); err != nil {
-			w.ui.warn("", "%v", err)
+			w.ui.Warn("", "%v", err)
 		}
 		return nil
 	case r.Err != nil && w.opts.format == formatText:
-		w.ui.warn("", "%v. Trying again", r.Err)
+		w.ui.Warn("", "%v. Trying again", r.Err)
 		return nil
 	case w.opts.format == formatText:
 		fmt.Fprintf(w.stdout, "%s\n", r.Time.Format(time.DateTime))

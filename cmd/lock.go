@@ -1,7 +1,6 @@
 package cmd
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,7 +9,9 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/cmd/internal/job/interrupt"
+	"github.com/dlock/dlock/cmd/internal/mistakes"
 	"github.com/dlock/dlock/cmd/internal/show/status"
+	"github.com/dlock/dlock/cmd/internal/ui"
 	"github.com/dlock/dlock/internal/held"
 	"github.com/dlock/dlock/internal/locks"
 	"github.com/dlock/dlock/internal/locks/acquire"
@@ -21,7 +22,7 @@ import (
 // checkLimits refuses what the lock service cannot do, before anything connects to it. The errors name the
 // flag to change.
 func (f *lockFlags) checkLimits(limits backend.Limits, req backend.Request) error {
-	if err := checkTTL(f.ttl, limits); err != nil {
+	if err := checkTTL(req.TTL, limits); err != nil {
 		return err
 	}
 	if kind := req.Mode.Kind; !slices.Contains(limits.Modes, kind) {
@@ -41,26 +42,18 @@ func (f *lockFlags) checkLimits(limits backend.Limits, req backend.Request) erro
 }
 
 // checkTTL refuses a TTL that the service does not support.
-func checkTTL(ttl duration, limits backend.Limits) error {
-	if d := time.Duration(ttl); d < limits.MinTTL || d > limits.MaxTTL {
-		return usageError("--ttl (or DLOCK_TTL) must be between %s and %s, not %s", text.Exact(limits.MinTTL), text.Exact(limits.MaxTTL), text.Exact(d))
+func checkTTL(ttl time.Duration, limits backend.Limits) error {
+	if ttl < limits.MinTTL || ttl > limits.MaxTTL {
+		return usageError("--ttl (or DLOCK_TTL) must be between %s and %s, not %s", text.Exact(limits.MinTTL), text.Exact(limits.MaxTTL), text.Exact(ttl))
 	}
 	return nil
 }
 
-// newTTL returns the TTL for Backend.Attach, which is 0 unless the user has set one.
-func (a *app) newTTL(ttl duration, set bool, grace duration, limits backend.Limits) (time.Duration, error) {
-	if !set {
-		return 0, nil
-	}
-	return time.Duration(ttl), cmp.Or(checkTTL(ttl, limits), a.settings.outage.checkTTL(ttl, grace, limits.ForDetached()))
-}
-
-// take acquires all locks of the plan or none. Signals cancel it.
+// take gets all locks of the plan or none. Signals cancel it.
 func (a *app) take(service *locks.Service, plan locks.Plan, f *lockFlags, signals *runner.Signals) (taken []locks.Lock, err error) {
-	a.ui.detail(plan.Requests[0].Name, "lock service: %s", status.DescribeService(service.Limits()))
-	if a.path == "" {
-		a.warnUnprotected(service.Backend(), plan.Requests)
+	a.ui.Detail(plan.Requests[0].Name, "lock service: %s", status.DescribeService(service.Limits()))
+	if plan.Token == "" && a.settings.path() == "" {
+		mistakes.WarnUnprotected(a.ui, service.Backend(), plan.Requests)
 	}
 	wait := interrupt.NewWait(signals)
 	plan.Waiting.OnBusy = wait.Begin
@@ -72,50 +65,71 @@ func (a *app) take(service *locks.Service, plan locks.Plan, f *lockFlags, signal
 		taken, err = attempt.Take(ctx)
 		return err
 	}, func() { locks.Undo(taken) })
-	if failed, ok := errors.AsType[*acquire.LockError](err); ok {
+	switch failed, isLockError := errors.AsType[*acquire.LockError](err); {
+	case err != nil && plan.Token != "":
+		return nil, a.notBorrowed(service, plan, err)
+	case isLockError:
 		e := a.explain(failed.Request.Name, a.notAcquired(failed.Request, f, failed.Err))
-		if _, own := errors.AsType[*acquire.ParentError](failed.Err); own && len(plan.Requests) > 1 {
+		switch _, own := errors.AsType[*acquire.ParentError](failed.Err); {
+		case own && len(plan.Requests) > 1:
 			e.hint = "leave this lock out, or use another lock name" // --also refuses --reentrant
-		}
-		if e.outcome == outcomeBusy && plan.Periodic() {
+		case e.outcome == outcomeBusy && attempt.FileInUse():
+			a.settings.explainFileInUse(e)
+		case e.outcome == outcomeBusy && plan.Periodic():
 			return nil, a.refused(plan.Requests[0].Name, attempt, failed.Err, *e, signals)
 		}
 		return nil, a.named(failed.Request.Name, e)
-	}
-	if errors.Is(err, locks.ErrNoMinHold) {
+	case errors.Is(err, locks.ErrNoMinHold):
 		return nil, usageError("--min-hold does not work with this backend, whose locks end with their process; use --once-per")
-	}
-	if err == nil {
+	case err != nil:
+		return nil, err
+	case taken[0].Owned:
 		a.warnShortLease(plan.Requests[0], taken[0].Lease(), service.Limits())
+	case plan.Token != "":
+		a.warnShortStep(plan.Requests[0], taken[0].Lease(), service.Limits())
 	}
-	return taken, err
+	return taken, nil
 }
 
-// waitOptions returns how to wait for locks and report progress. keep says how to keep each after its grant.
-func (a *app) waitOptions(limits backend.Limits, f *lockFlags, keep func(name string) held.Options) acquire.Options {
-	progress := func(name string) acquire.Progress {
+// notBorrowed explains why dlock run --token cannot use its token.
+func (a *app) notBorrowed(service *locks.Service, plan locks.Plan, err error) error {
+	name := plan.Requests[0].Name
+	if errors.Is(err, backend.ErrRunning) {
+		return &exitError{
+			code: exitUsage, lock: name, msg: "this token belongs to a dlock run, or to a script that dlock cannot reach from here",
+			hint: "inside that run or script, use --reentrant in place of --token",
+		}
+	}
+	return a.tokenFailed(service, name, plan.Token, err)
+}
+
+// waitProgress returns how to report the wait for each lock. keep says how to keep it after its grant.
+func waitProgress(u *ui.Printer, limits backend.Limits, keep func(name string) held.Options) func(name string) acquire.Progress {
+	return func(name string) acquire.Progress {
 		return acquire.Progress{
-			Waiting:  func(w backend.Wait) { a.ui.progress(name, "waiting: %s", status.DescribeHolders(w.Holders, w.Ahead)) },
-			Acquired: func(waited time.Duration) { a.ui.progress(name, "acquired after %s", text.Short(waited)) },
+			Waiting:  func(w backend.Wait) { u.Progress(name, "waiting: %s", status.DescribeHolders(w.Holders, w.Ahead)) },
+			Acquired: func(waited time.Duration) { u.Progress(name, "acquired after %s", text.Short(waited)) },
 			StillWaiting: func(w backend.Wait, waited time.Duration) {
-				a.ui.progress(name, "still waiting after %s: %s", text.Short(waited), status.DescribeHolders(w.Holders, w.Ahead))
+				u.Progress(name, "still waiting after %s: %s", text.Short(waited), status.DescribeHolders(w.Holders, w.Ahead))
 			},
-			FirstReport: a.ui.firstReport(),
+			FirstReport: u.FirstReport(),
 			Outage: func(last error) {
 				if last == nil {
-					a.ui.progress(name, "no answer from %s yet, still trying", status.DescribeService(limits))
+					u.Progress(name, "no answer from %s yet, still trying", status.DescribeService(limits))
 				} else {
-					a.ui.progress(name, "still trying: %v", last)
+					u.Progress(name, "still trying: %v", last)
 				}
 			},
 			Keep: keep(name),
 		}
 	}
-	return acquire.Options{Wait: time.Duration(f.wait), MaxWaiters: int(f.maxWaiters), CheckParent: true, Progress: progress}
 }
 
 // notAcquired explains why the lock was not acquired.
 func (a *app) notAcquired(req backend.Request, f *lockFlags, err error) error {
+	if errors.Is(err, locks.ErrDetachedInFile) {
+		return &exitError{code: exitUsage, msg: "--token-file: " + err.Error(), hint: "leave out --pid, or first: " + a.settings.withTokenFile("release", req.Name)}
+	}
 	if parent, ok := errors.AsType[*acquire.ParentError](err); ok {
 		return selfDeadlock(req, parent.Holder)
 	}
@@ -150,7 +164,7 @@ func replaced(by backend.Owner) error {
 func (a *app) gaveUp(req backend.Request, f *lockFlags, busy *backend.BusyError, reason string) error {
 	e := a.busy(req.Name, busy, int(f.busyCode))
 	e.msg = reason + ", " + e.msg
-	e.hint = "for details: " + a.inspectCommand(req.Name)
+	e.hint = "for details: " + a.settings.inspectCommand(req.Name)
 	return e
 }
 

@@ -1,15 +1,14 @@
 package cmd
 
 import (
-	"cmp"
 	"fmt"
-	"os"
 	"slices"
 	"time"
 
 	"github.com/spf13/pflag"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/locks"
 )
 
 // lockFlags are the flags that run and acquire share.
@@ -38,7 +37,7 @@ func (f *lockFlags) addFlags(flags flagSet) {
 	flags.BoolVarP(&f.shared, "shared", "s", false, "share the lock with other --shared holders")
 	flags.BoolVarP(&f.exclusive, "exclusive", "x", false, "exclude all other holders (the default)")
 	flags.Var(&f.slots, "slots", "allow `N` holders at once; all callers must use the same N")
-	f.ttl = duration(30 * time.Second)
+	f.ttl = duration(locks.DefaultTTL)
 	flags.Var(&f.ttl, "ttl", "if this host crashes, the lock is freed after `D` ($DLOCK_TTL)")
 	addOutageFlag(flags, outageForLocks)
 	f.busyCode = exitBusy
@@ -123,11 +122,11 @@ func checkMaxRun(flags flagSet, maxRun duration) error {
 }
 
 // request returns a request without a token.
-func (f *lockFlags) request(name string, who backend.Owner, grace duration) backend.Request {
+func (f *lockFlags) request(name string, who backend.Owner, ttl time.Duration, grace duration) backend.Request {
 	who.Replaces = f.replace
 	who.Ordered = f.replace || f.supersede
 	return backend.Request{
-		Name: name, Mode: f.mode(), TTL: time.Duration(f.ttl), Grace: time.Duration(grace),
+		Name: name, Mode: f.mode(), TTL: ttl, Grace: time.Duration(grace),
 		NoWait: f.noWait, TailIsBusy: !f.waitSet, Detached: who.Kind == backend.Detached, Owner: who,
 	}
 }
@@ -143,27 +142,10 @@ func (f *lockFlags) mode() backend.Mode {
 }
 
 // defaultGrace is the default of --grace.
-const defaultGrace = duration(5 * time.Second)
+const defaultGrace = duration(locks.DefaultGrace)
 
 // graceLimit ends the help of --grace.
 const graceLimit = ". If the lock is lost, at most a third of the TTL ($DLOCK_GRACE)"
-
-// leaseFromEnv completes --ttl and --grace.
-func leaseFromEnv(flags flagSet) error {
-	return cmp.Or(flagFromEnv(flags, "ttl", "DLOCK_TTL"), flagFromEnv(flags, "grace", "DLOCK_GRACE"))
-}
-
-// flagFromEnv sets a flag that the user did not set from its variable.
-func flagFromEnv(flags flagSet, flag, variable string) error {
-	v, ok := os.LookupEnv(variable)
-	if !ok || flags.Changed(flag) {
-		return nil
-	}
-	if err := flags.Set(flag, v); err != nil {
-		return usageError("%s: %v", variable, err)
-	}
-	return nil
-}
 
 // checkName refuses an invalid lock name.
 func checkName(name string) error {

@@ -23,7 +23,7 @@ func (a *app) warnCronZone(o *runOptions) {
 		return
 	}
 	if zone, err := time.LoadLocation(name); err == nil && o.oncePer.options.Period.DiffersIn(zone, time.Now()) {
-		a.ui.warn(o.name, "--once-per does not follow CRON_TZ, which can cost a run; add --time-zone %s", text.ShellQuote(name))
+		a.ui.Warn(o.name, "--once-per does not follow CRON_TZ, which can cost a run; add --time-zone %s", text.ShellQuote(name))
 	}
 }
 
@@ -34,13 +34,13 @@ func (a *app) skipped(o *runOptions, summary *runSummary, by *schedule.Skip) err
 		summary.Message += ", with another command"
 	}
 	switch {
-	case a.ui.terminal: // also with --quiet, since people paste the line from their crontab
-		a.ui.print("", o.name, summary.Message)
-		a.ui.print("hint", "", o.howToRun(by))
+	case a.ui.Terminal: // also with --quiet, since people paste the line from their crontab
+		a.ui.Print("", o.name, summary.Message)
+		a.ui.Print("hint", "", o.howToRun(by))
 	case by.Succeeded():
-		a.ui.progress(o.name, "%s", summary.Message)
+		a.ui.Progress(o.name, "%s", summary.Message)
 	default:
-		a.ui.announce(o.name, "%s", summary.Message)
+		a.ui.Announce(o.name, "%s", summary.Message)
 	}
 	return &exitError{code: int(o.skippedCode), outcome: outcomeSkipped}
 }

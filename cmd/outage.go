@@ -1,27 +1,13 @@
 package cmd
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/locks"
 	"github.com/dlock/dlock/internal/text"
-)
-
-// outageSettings say how long an outage of the lock service the user wants to survive, and who chooses the TTL for it.
-type outageSettings struct {
-	length time.Duration
-	source givenBy // of length; without one, the URL decides
-	ttl    givenBy
-}
-
-// givenBy says where a value comes from.
-type givenBy int
-
-const (
-	notGiven givenBy = iota
-	fromVariable
-	fromFlag
 )
 
 // Help texts of --outage.
@@ -34,99 +20,82 @@ func addOutageFlag(flags flagSet, usage string) {
 	flags.Var(new(duration), "outage", usage+" ($DLOCK_OUTAGE, or outage=D in the URL)")
 }
 
-// read reads --outage or its variable, if the subcommand has that flag.
-func (o *outageSettings) read(flags flagSet, lookup func(string) (string, bool)) error {
-	flag := flags.Lookup("outage")
-	if flag == nil {
-		return nil
+// outage returns the outage of the flag or its variable, or else that of the URL. The variable concerns only subcommands
+// with the flag, and inspect --check.
+func (s settings) outage(inURL time.Duration) (time.Duration, error) {
+	given := lookup(s.flags, "outage")
+	applies := s.flags.Lookup("outage") != nil || isOn(s.flags, "check")
+	if given.by == notGiven || !applies {
+		return inURL, nil
 	}
-	name := "--outage"
-	if flag.Changed {
-		o.source = fromFlag
-	} else if v, _ := lookup("DLOCK_OUTAGE"); v != "" {
-		o.source, name = fromVariable, "DLOCK_OUTAGE"
-		if err := flag.Value.Set(v); err != nil {
-			return usageError("%s: %v", name, err)
-		}
+	outage, err := parseDuration(cmp.Or(given.value, "0")) // the flag prints 0 as ""
+	switch {
+	case err != nil:
+		return 0, usageError("%s: %v", given.source, err)
+	case outage > backend.MaxTTL:
+		return 0, usageError("%s must be at most %s", given.source, text.Exact(backend.MaxTTL))
 	}
-	o.length = time.Duration(*flag.Value.(*duration))
-	if o.length > backend.MaxTTL {
-		return usageError("%s must be at most %s", name, text.Exact(backend.MaxTTL))
-	}
-	if flags.Changed("ttl") {
-		o.ttl = fromFlag
-	} else if _, ok := lookup("DLOCK_TTL"); ok {
-		o.ttl = fromVariable
-	}
-	return nil
+	return outage, nil
 }
 
-// readURL takes the outage from the URL of the service, unless the flag or the variable names one.
-func (o *outageSettings) readURL(raw string) {
-	if o.source == notGiven {
-		o.length = backend.OutageOf(raw)
+// chooseTTL returns the TTL of a new lock: ttl if the user has set it, and otherwise one that survives the outage. It
+// refuses a --ttl that contradicts --outage. A variable or a URL is meant for many jobs, so it contradicts nothing.
+func (s settings) chooseTTL(ttl, grace duration, limits backend.Limits) (time.Duration, error) {
+	if s.given("ttl") == notGiven {
+		return locks.DefaultTTLFor(limits, time.Duration(grace)), nil
+	}
+	chosen := time.Duration(ttl)
+	bothFlags := s.given("ttl") == fromFlag && isOn(s.flags, "outage")
+	if !bothFlags || chosen < limits.MinTTL { // checkTTL has the better message
+		return chosen, nil
+	}
+	needed := limits.TTLFor(limits.Outage, time.Duration(grace))
+	if chosen >= needed {
+		return chosen, nil
+	}
+	return chosen, &exitError{
+		code: exitUsage, msg: fmt.Sprintf("--ttl %v is too short for --outage %s", &ttl, text.Exact(limits.Outage)),
+		hint: "leave out --ttl, or use --ttl " + text.Exact(needed),
 	}
 }
 
-// fitTTL lengthens the default TTL until it survives the outage. It leaves a TTL that the user has chosen.
-func (o outageSettings) fitTTL(ttl *duration, grace duration, limits backend.Limits) error {
-	if o.ttl == notGiven {
-		*ttl = max(*ttl, o.neededTTL(grace, limits))
+// changedTTL returns the new TTL for the lock of a token. Without the flag --ttl it returns 0, which keeps the TTL.
+func (s settings) changedTTL(ttl, grace duration, limits backend.Limits) (time.Duration, error) {
+	if s.given("ttl") != fromFlag {
+		return 0, nil
 	}
-	return o.checkTTL(*ttl, grace, limits)
-}
-
-// neededTTL returns the TTL for the outage, or 0 if any will do.
-func (o outageSettings) neededTTL(grace duration, limits backend.Limits) duration {
-	if o.length == 0 {
-		return 0
-	}
-	return duration(limits.TTLFor(o.length, time.Duration(grace)))
-}
-
-// checkTTL refuses a command line whose --ttl contradicts its --outage. A variable or a URL is meant for many jobs, so it
-// contradicts nothing.
-func (o outageSettings) checkTTL(ttl, grace duration, limits backend.Limits) error {
-	needed := o.neededTTL(grace, limits)
-	if o.source != fromFlag || o.ttl != fromFlag || ttl >= needed || ttl < duration(limits.MinTTL) {
-		return nil
-	}
-	return &exitError{
-		code: exitUsage, msg: fmt.Sprintf("--ttl %v is too short for --outage %s", &ttl, text.Exact(o.length)),
-		hint: fmt.Sprintf("leave out --ttl, or use --ttl %v", &needed),
-	}
+	chosen, err := s.chooseTTL(ttl, grace, limits.ForDetached())
+	return chosen, cmp.Or(checkTTL(chosen, limits), err)
 }
 
 // warnShortLease says what the job will survive, if the service has granted less than the outage needs. A TTL that the
 // user has chosen too short is left to dlock doctor, since cron would mail the warning after each run.
 func (a *app) warnShortLease(req backend.Request, lease backend.Lease, limits backend.Limits) {
-	o := a.settings.outage
-	survives := lease.Paced(o.length).Survives(req.Grace)
+	survives := lease.Paced(limits.Outage).Survives(req.Grace)
 	switch {
-	case o.length == 0 || limits.NoDeadline:
+	case limits.Outage == 0 || limits.NoDeadline:
 	case limits.EndsWithConnection:
-		a.ui.warn(req.Name, "this lock ends with its connection, so the job will not survive a failover. The outage of %s applies only while the server hangs",
-			text.Exact(o.length))
-	case survives >= o.length:
-	case o.ttl != notGiven && req.TTL < limits.TTLFor(o.length, req.Grace):
-		a.ui.detail(req.Name, "with a TTL of %s, the job will survive an outage of %s, not %s", text.Exact(req.TTL), text.Exact(survives), text.Exact(o.length))
+		a.ui.Warn(req.Name, "this lock ends with its connection, so the job will not survive a failover. The outage of %s applies only while the server hangs",
+			text.Exact(limits.Outage))
+	case survives >= limits.Outage:
+	case a.settings.given("ttl") != notGiven && req.TTL < limits.TTLFor(limits.Outage, req.Grace):
+		a.ui.Detail(req.Name, "with a TTL of %s, the job will survive an outage of %s, not %s", text.Exact(req.TTL), text.Exact(survives), text.Exact(limits.Outage))
 	default:
-		a.ui.warn(req.Name, "the job will survive an outage of %s, not %s, since %s:// grants no longer lease",
-			text.Exact(survives), text.Exact(o.length), limits.Kind)
+		a.ui.Warn(req.Name, "the job will survive an outage of %s, not %s, since %s:// grants no longer lease",
+			text.Exact(survives), text.Exact(limits.Outage), limits.Kind)
 	}
 }
 
 // warnShortStep is warnShortLease for dlock run --token, which keeps the TTL of dlock acquire.
-func (a *app) warnShortStep(name string, lease backend.Lease, grace duration, limits backend.Limits) {
-	o := a.settings.outage
-	survives := lease.Paced(o.length).Survives(time.Duration(grace))
-	if survives >= o.length || limits.NoDeadline {
+func (a *app) warnShortStep(req backend.Request, lease backend.Lease, limits backend.Limits) {
+	survives := lease.Paced(limits.Outage).Survives(req.Grace)
+	if survives >= limits.Outage || limits.NoDeadline {
 		return
 	}
-	say := a.ui.detail
-	if o.source == fromFlag {
-		say = a.ui.warn
+	say := a.ui.Detail
+	if a.settings.given("outage") == fromFlag {
+		say = a.ui.Warn
 	}
-	say(name, "with the TTL of this lock, the step will survive an outage of %s, not %s. Pass --outage to dlock acquire",
-		text.Exact(survives), text.Exact(o.length))
+	say(req.Name, "with the TTL of this lock, the step will survive an outage of %s, not %s. Pass --outage to dlock acquire",
+		text.Exact(survives), text.Exact(limits.Outage))
 }

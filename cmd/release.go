@@ -43,15 +43,13 @@ func newReleaseCmd(a *app, runF func(*releaseOptions) error) *cobra.Command {
 		Long:    releaseLong,
 		Example: releaseExamples,
 		RunE: func(c *cobra.Command, args []string) error {
-			if err := o.parse(c.Flags(), args, &a.settings); err != nil {
+			if err := o.parse(c.Flags(), args, a.settings); err != nil {
 				return err
 			}
 			if runF != nil {
 				return runF(o)
 			}
-			if err := a.followJobToken(c.Flags(), o.token.value); err != nil {
-				return err
-			}
+			followJobToken(a.ui, o.token.value)
 			if o.force {
 				return a.named(o.name, a.revoke(o))
 			}
@@ -68,7 +66,7 @@ func newReleaseCmd(a *app, runF func(*releaseOptions) error) *cobra.Command {
 	return c
 }
 
-func (o *releaseOptions) parse(flags flagSet, args []string, s *settings) error {
+func (o *releaseOptions) parse(flags flagSet, args []string, s settings) error {
 	switch {
 	case (o.now || o.yes) && !o.force:
 		return usageError("--now and --yes need --force")
@@ -82,7 +80,7 @@ func (o *releaseOptions) parse(flags flagSet, args []string, s *settings) error 
 }
 
 func (a *app) release(o *releaseOptions) error {
-	service, err := a.service()
+	service, _, err := a.service()
 	if err != nil {
 		return err
 	}
@@ -97,17 +95,17 @@ func (a *app) releaseToken(service *locks.Service, name, token string) error {
 	case err != nil:
 		return a.tokenFailed(service, name, token, err)
 	}
-	a.noteJobRelease(token)
+	noteJobRelease(a.ui, token)
 	return nil
 }
 
 func (a *app) stepProgress(name string) locks.StepProgress {
 	return locks.StepProgress{
 		Stopping: func(limit time.Duration) {
-			a.ui.progress(name, "stopping a step of dlock run --token first. That may take up to %s", text.Short(limit))
+			a.ui.Progress(name, "stopping a step of dlock run --token first. That may take up to %s", text.Short(limit))
 		},
 		Silent: func() {
-			a.ui.warn(name, "a step of dlock run --token has not reported its end. It has crashed, or may still be running")
+			a.ui.Warn(name, "a step of dlock run --token has not reported its end. It has crashed, or may still be running")
 		},
 	}
 }

@@ -23,7 +23,7 @@ func (a *app) revoke(o *releaseOptions) error {
 	if !o.yes && !terminal.IsTerminal(a.stdin) {
 		return &exitError{code: exitUsage, msg: "--force asks for confirmation, which needs a terminal", hint: "to skip the question, add --yes"}
 	}
-	service, err := a.service()
+	service, _, err := a.service()
 	if err != nil {
 		return err
 	}
@@ -68,20 +68,20 @@ func (a *app) takeAway(service *locks.Service, o *releaseOptions) (backend.Holde
 
 // reportRevoked says what happens next. Without --wait it always does, since exit code 0 would suggest a free lock.
 func (a *app) reportRevoked(o *releaseOptions, h backend.Holder) {
-	say, who := a.ui.announce, status.DescribeOwner(h.Owner)
+	say, who := a.ui.Announce, status.DescribeOwner(h.Owner)
 	if o.wait > 0 {
-		say = a.ui.progress
+		say = a.ui.Progress
 	}
 	switch {
 	case h.Owner.MinHold:
 	case h.Owner.Kind != backend.Run:
-		a.ui.note(o.name, "free now. Of the script that took it, dlock stops only the steps of dlock run --token")
+		a.ui.Note(o.name, "free now. Of the script that took it, dlock stops only the steps of dlock run --token")
 	case o.now:
-		a.ui.advise(o.name, "free now, although the command of %s may still be running", who)
+		a.ui.Advise(o.name, "free now, although the command of %s may still be running", who)
 	case owner.StateOf(h.Owner) == owner.Ended && !h.Owner.Watched: // the steps of a script may outlive it
 		say(o.name, "%s ended without releasing the lock%s", who, status.FreeIn(h))
 	case status.Stuck(h):
-		a.ui.warn(o.name, "%s is suspended and cannot stop its command. Resume it, and it will: kill -CONT %d", who, h.Owner.PID)
+		a.ui.Warn(o.name, "%s is suspended and cannot stop its command. Resume it, and it will: kill -CONT %d", who, h.Owner.PID)
 	default:
 		say(o.name, "%s is stopping its command, and then releases the lock. %s", who, stopTime(h))
 	}
@@ -101,7 +101,7 @@ func (a *app) awaitRelease(service *locks.Service, o *releaseOptions, h backend.
 	if busy, ok := errors.AsType[*backend.BusyError](err); ok {
 		return &exitError{
 			code: exitBusy, msg: fmt.Sprintf("not released within %v, still %s", &o.wait, status.DescribeHolder(busy.Holders[0])),
-			hint: "for details: " + a.inspectCommand(o.name),
+			hint: "for details: " + a.settings.inspectCommand(o.name),
 		}
 	}
 	return err
@@ -132,7 +132,7 @@ func (a *app) choose(service *locks.Service, o *releaseOptions) (chosen backend.
 
 // confirm shows the holder and asks for confirmation.
 func (a *app) confirm(name string, h backend.Holder) error {
-	a.ui.ask(fmt.Sprintf("%s: %s. Take the lock away? [y/N] ", name, status.DescribeHolder(h)))
+	a.ui.Ask(fmt.Sprintf("%s: %s. Take the lock away? [y/N] ", name, status.DescribeHolder(h)))
 	answer, _ := bufio.NewReader(a.stdin).ReadString('\n')
 	if answer = strings.ToLower(strings.TrimSpace(answer)); answer != "y" && answer != "yes" {
 		return &exitError{code: exitUsage, lock: name, msg: "cancelled, nothing was changed"}

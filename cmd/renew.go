@@ -13,9 +13,8 @@ import (
 // renewOptions are the options of dlock renew.
 type renewOptions struct {
 	tokenFlags
-	ttl    duration
-	ttlSet bool
-	json   bool
+	ttl  duration
+	json bool
 }
 
 const renewLong = `Extend a lock that dlock acquire has taken. It then expires one TTL from now,
@@ -31,15 +30,13 @@ func newRenewCmd(a *app, runF func(*renewOptions) error) *cobra.Command {
 		Long:    renewLong,
 		Example: `  dlock renew deploy "$token"`,
 		RunE: func(c *cobra.Command, args []string) error {
-			if err := o.parse(c.Flags(), args, &a.settings); err != nil {
+			if err := o.parse("renew", c.Flags(), args, a.settings); err != nil {
 				return err
 			}
 			if runF != nil {
 				return runF(o)
 			}
-			if err := a.followJobToken(c.Flags(), o.token.value); err != nil {
-				return err
-			}
+			followJobToken(a.ui, o.token.value)
 			return a.named(o.name, a.renew(o))
 		},
 		ValidArgsFunction: a.completeNames,
@@ -51,18 +48,13 @@ func newRenewCmd(a *app, runF func(*renewOptions) error) *cobra.Command {
 	return c
 }
 
-func (o *renewOptions) parse(flags flagSet, args []string, s *settings) error {
-	o.ttlSet = flags.Changed("ttl")
-	return o.tokenFlags.parse("renew", flags, args, s)
-}
-
 func (a *app) renew(o *renewOptions) error {
-	service, err := a.service()
+	service, _, err := a.service()
 	if err != nil {
 		return err
 	}
 	defer service.Close()
-	ttl, err := a.newTTL(o.ttl, o.ttlSet, 0, service.Limits())
+	ttl, err := a.settings.changedTTL(o.ttl, 0, service.Limits())
 	if err != nil {
 		return err
 	}

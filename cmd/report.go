@@ -6,6 +6,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/spf13/pflag"
 	"golang.org/x/sys/unix"
 
 	"github.com/dlock/dlock/cmd/internal/job/session"
@@ -55,6 +56,21 @@ func (f *reportFlags) open(flags flagSet) error {
 		f.to = os.NewFile(uintptr(f.fd), "report")
 	}
 	return nil
+}
+
+// findReportFlags sets --report and --report-fd from a command line whose parsing has stopped at an earlier flag. The file
+// would otherwise keep the result of the last run. args begins before the subcommand.
+func findReportFlags(flags flagSet, args []string) {
+	set := func(f *pflag.Flag, value string) error {
+		if f.Name == "report" || f.Name == "report-fd" {
+			return flags.Set(f.Name, value)
+		}
+		return nil
+	}
+	flags.ParseErrorsAllowlist.UnknownFlags = true
+	if flags.ParseAll(args, set) == nil && flags.NArg() > 0 { // it stops at the subcommand
+		_ = flags.ParseAll(flags.Args()[1:], set) // the first error is the one to report
+	}
 }
 
 // The outcomes of a run.
@@ -151,9 +167,11 @@ func (s *runSummary) acquired(locks []session.Lock) {
 	}
 }
 
-// released records the release of the lock.
+// released records the release of the lock, if it was acquired.
 func (s *runSummary) released(renewals int64) {
-	s.Held, s.Renewals = boottime.Now().Sub(s.taken).Seconds(), renewals
+	if s.lockSummary != nil {
+		s.Held, s.Renewals = boottime.Now().Sub(s.taken).Seconds(), renewals
+	}
 }
 
 // ended records how the command ended.
@@ -191,7 +209,7 @@ func (a *app) runWithReport(o *runOptions, err error) (failed error) {
 		if r != nil {
 			failed = &exitError{code: exitInternal, msg: fmt.Sprint(r)}
 		}
-		summary.finish(a.explainOrNil(o.name, failed))
+		summary.finish(a.explain(o.name, failed))
 		a.writeReport(o, summary)
 		if r != nil {
 			panic(r)
@@ -202,13 +220,6 @@ func (a *app) runWithReport(o *runOptions, err error) (failed error) {
 		err = a.named(o.name, err) // --path has its name only now
 	}
 	return err
-}
-
-func (a *app) explainOrNil(lock string, err error) *exitError {
-	if err == nil {
-		return nil
-	}
-	return a.explain(lock, err)
 }
 
 // writeReport writes the report. An error does not change the exit code, since the command has run.
@@ -224,6 +235,6 @@ func (a *app) writeReport(o *runOptions, summary *runSummary) {
 		err = atomicfile.Write(o.report.file, line.Bytes())
 	}
 	if err != nil {
-		a.ui.warn(o.name, "cannot write the report: %v", err)
+		a.ui.Warn(o.name, "cannot write the report: %v", err)
 	}
 }

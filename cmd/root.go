@@ -7,10 +7,8 @@ import (
 	"fmt"
 	"io"
 	"log"
-	"os"
 	"runtime"
 	"runtime/debug"
-	"slices"
 	"strings"
 
 	"github.com/redis/go-redis/v9/logging"
@@ -18,20 +16,19 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/services"
+	"github.com/dlock/dlock/cmd/internal/mistakes"
 	"github.com/dlock/dlock/cmd/internal/show/terminal"
+	"github.com/dlock/dlock/cmd/internal/ui"
+	"github.com/dlock/dlock/internal/locks/target"
 )
 
 // app is shared by all subcommands.
 type app struct {
-	stdin          io.Reader
-	stdout         io.Writer
-	ui             *ui
-	find           func(raw string) services.Opener // of a backend URL
-	machineFile    string                           // names the lock service of this machine
-	settings       settings
-	settingsLoaded bool
-	origin         origin
-	path           string // of dlock run --path, which takes the place of the lock service
+	stdin    io.Reader
+	stdout   io.Writer
+	ui       *ui.Printer
+	find     target.Finder
+	settings settings
 }
 
 // Main runs dlock with the arguments after its name and returns its exit code.
@@ -48,17 +45,21 @@ func silenceLibraries() {
 
 func newApp(stdin io.Reader, stdout, stderr io.Writer) *app {
 	return &app{
-		stdin: stdin, stdout: stdout, ui: &ui{out: stderr, terminal: terminal.IsTerminal(stderr)},
-		find: services.Find, machineFile: "/etc/dlock/backend",
+		stdin: stdin, stdout: stdout, ui: newPrinter(stderr),
+		find: services.Find, settings: settings{machineFile: "/etc/dlock/backend"},
 	}
 }
 
+func newPrinter(out io.Writer) *ui.Printer {
+	return &ui.Printer{Out: out, Terminal: terminal.IsTerminal(out)}
+}
+
 func (a *app) main(args []string) (code int) {
-	a.ui.args = args
-	defer a.ui.flush()
+	a.ui.Args = args
+	defer a.ui.Flush()
 	defer func() {
 		if r := recover(); r != nil {
-			a.ui.fail("", fmt.Sprintf("internal error: %v", r), "please report it with this:\n"+string(debug.Stack()))
+			a.ui.Fail("", fmt.Sprintf("internal error: %v", r), "please report it with this:\n"+string(debug.Stack()))
 			code = exitInternal
 		}
 	}()
@@ -66,7 +67,7 @@ func (a *app) main(args []string) (code int) {
 	root.SetArgs(args)
 	err := root.Execute()
 	backend.StopLogins()
-	if err != nil && !a.settingsLoaded { // a usage error came first
+	if err != nil && a.settings.flags == nil { // a usage error came first
 		_ = a.loadSettings(root.PersistentFlags())
 	}
 	return a.exitCode(err)
@@ -100,7 +101,7 @@ func newRootCmd(a *app, args ...string) *cobra.Command {
 
 		SuggestionsMinimumDistance: 2,
 
-		Args:              unknownSubcommand,
+		Args:              mistakes.UnknownSubcommand,
 		CompletionOptions: cobra.CompletionOptions{DisableDefaultCmd: true},
 		RunE: func(c *cobra.Command, _ []string) error {
 			if asked, _ := c.Flags().GetBool("version"); asked {
@@ -111,22 +112,24 @@ func newRootCmd(a *app, args ...string) *cobra.Command {
 		},
 	}
 	root.SetOut(a.stdout)
-	root.SetErr(a.ui.out)
-	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error { return flagError(c, args, err) })
+	root.SetErr(a.ui.Out)
+	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
+		if a.settings.flags != nil { // the flags were parsed, and err comes from the checks below
+			return err
+		}
+		return mistakes.FlagError(c, Root().Commands(), args, err)
+	})
 	root.SetHelpFunc(printHelp)
 	// Cobra's own --version needs the package text/template, which makes the program larger by
 	// two thirds because the linker must keep every method.
 	root.Flags().Bool("version", false, "print the version")
-	a.settings.addFlags(root.PersistentFlags())
+	addSettingFlags(root.PersistentFlags())
 	completeValues(root, "log-format", "text", "json")
 	root.PersistentPreRunE = func(c *cobra.Command, rest []string) error {
-		if err := a.loadSettings(c.Flags()); err != nil {
-			return err
+		if err := cmp.Or(a.loadSettings(c.Flags()), mistakes.RefuseOneDash(c, args)); err != nil {
+			return c.FlagErrorFunc()(c, err) // dlock run writes its report there
 		}
-		if err := refuseOneDash(c, args); err != nil {
-			return err
-		}
-		a.warnMisread(c, args, rest)
+		mistakes.WarnMisread(a.ui, c, args, rest)
 		return nil
 	}
 	all := subcommands(a)
@@ -170,21 +173,13 @@ func usage(check cobra.PositionalArgs) cobra.PositionalArgs {
 	}
 }
 
-// loadSettings completes the settings from the environment.
+// loadSettings takes the settings from the parsed flags of a subcommand.
 func (a *app) loadSettings(flags flagSet) error {
-	a.settingsLoaded = true
-	if err := a.settings.fromEnv(flags, os.LookupEnv); err != nil {
-		return err
+	a.settings.flags = flags
+	if flags.Changed("backend") && flags.Changed("backend-file") {
+		return usageError("--backend and --backend-file exclude each other")
 	}
-	a.ui.ci = inCI()
-	a.ui.quiet, a.ui.verbose, a.ui.json = a.settings.quiet, a.settings.verbose, a.settings.logFormat == "json"
-	return nil
-}
-
-// inCI reports whether this is a CI job. Most systems set CI to "true", some to their name. Azure sets only TF_BUILD.
-func inCI() bool {
-	value := strings.ToLower(cmp.Or(os.Getenv("CI"), os.Getenv("TF_BUILD")))
-	return !slices.Contains([]string{"", "0", "f", "false", "no"}, value)
+	return a.settings.configure(a.ui)
 }
 
 // release is the version, set by the linker in a release build.

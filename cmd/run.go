@@ -3,14 +3,13 @@ package cmd
 import (
 	"errors"
 	"fmt"
-	"syscall"
-	"time"
+	"os"
 
 	"github.com/spf13/cobra"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/file"
 	"github.com/dlock/dlock/cmd/internal/job/session"
+	"github.com/dlock/dlock/cmd/internal/mistakes"
 	"github.com/dlock/dlock/cmd/internal/show/status"
 	"github.com/dlock/dlock/internal/locks"
 	"github.com/dlock/dlock/runner"
@@ -58,7 +57,7 @@ COMMAND starts inherits them, and may outlive the lock.
 ` + runExitCodes
 
 func newRunCmd(a *app, runF func(*runOptions) error) *cobra.Command {
-	o := &runOptions{grace: duration(5 * time.Second)}
+	o := &runOptions{jobOptions: jobOptions{grace: defaultGrace}}
 	c := &cobra.Command{
 		Use:     "run [flags] NAME [--] COMMAND [ARG…]\n  dlock run [flags] NAME -c 'SHELL COMMAND'\n  dlock run [flags] --path FILE -- COMMAND [ARG…]",
 		Aliases: []string{"exec"},
@@ -70,15 +69,13 @@ func newRunCmd(a *app, runF func(*runOptions) error) *cobra.Command {
 			if err == nil && runF != nil {
 				return runF(o)
 			}
-			if err == nil {
-				err = a.followJobForRun(c.Flags(), o)
-			}
 			return a.runWithReport(o, err)
 		},
 		ValidArgsFunction: a.completeNames,
 	}
 	c.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
 		err = c.Root().FlagErrorFunc()(c, err)
+		findReportFlags(c.Flags(), a.ui.Args)
 		if o.report.open(c.Flags()) != nil {
 			return err
 		}
@@ -91,43 +88,38 @@ func newRunCmd(a *app, runF func(*runOptions) error) *cobra.Command {
 
 // run takes the locks, runs the command, and completes the summary.
 func (a *app) run(o *runOptions, summary *runSummary) error {
-	guard := a.startGuard(o.name) // first, because it takes the longest
-	defer guard.Close()
-	signals := runner.Subscribe()
-	a.ui.printAfter(signals.Await)
+	j := newJob(a, &o.jobOptions, runner.Subscribe())
+	defer j.guard.Close()
+	line := mistakes.Run{Name: o.name, Named: o.named, AfterDash: o.afterDash, Command: o.command}
 	path, err := runner.Find(o.command[0])
 	if err != nil {
-		return o.notFound(err)
+		return line.NotFound(err)
 	}
-	a.warnMissingName(o)
+	line.WarnMissingName(a.ui)
 	a.warnCronZone(o)
-	service, err := a.openForRun(o)
+	command := session.Job{Path: path, Command: o.command, Env: os.Environ()} // it keeps the variables of its CI step
+	followJobToken(a.ui, o.jobToken(a.settings))
+	service, t, err := a.service()
 	if err != nil {
 		return err
 	}
 	defer service.Close()
-	summary.Name, summary.Backend = o.name, new(status.ServiceOf(service.Limits()))
-	// If a signal ended this process while it forks the guard process, the child would keep the
-	// lock's file open until it executes its program.
-	signals.Await()
-	if !service.Limits().NoDeadline {
-		if err := guard.Await(); err != nil {
-			return err
-		}
+	if name, ok := nameOfPath(service); ok {
+		o.name = name
 	}
-	go session.Prepare()
-	events := &runEvents{ui: a.ui, opts: o}
-	taken, err := a.locksForRun(service, o, signals, events)
+	summary.Name, summary.Backend = o.name, new(status.ServiceOf(service.Limits()))
+	plan, err := o.plan(a.settings, service.Limits())
 	if err != nil {
 		return err
 	}
-	summary.acquired(taken)
-	a.noteShortGrace(o, taken[0].Lease())
-	if o.freeableAfterCrash() {
-		a.prepareCrash(guard, service, taken)
-	}
-	syscall.Umask(relaxUmask())
-	out, err := session.Run(a.sessionLocks(service, taken), o.job(path, signals, guard), events)
+	plan.Step = withStepWarnings(plan.Step, a.ui, o.name)
+	out, err := j.do(service, t, work{plan: plan, command: command, acquired: func(taken []locks.Lock) error {
+		summary.acquired(taken)
+		if taken[0].Owned {
+			return nil
+		}
+		return o.checkInheritedMember()
+	}})
 	summary.released(out.Renewals)
 	if err != nil {
 		return err
@@ -136,28 +128,6 @@ func (a *app) run(o *runOptions, summary *runSummary) error {
 		return err
 	}
 	return a.releaseToken(service, o.name, o.token.value)
-}
-
-// openForRun opens the lock service, or the file of --path.
-func (a *app) openForRun(o *runOptions) (*locks.Service, error) {
-	if o.path == "" {
-		return a.service()
-	}
-	p, err := file.NewPath(o.path)
-	if err != nil {
-		return nil, err
-	}
-	o.name, a.path, a.settings.namespace = p.Name(), o.path, ""
-	return a.serviceOf(p), nil
-}
-
-func (o *runOptions) job(path string, signals *runner.Signals, guard *runner.Guard) session.Job {
-	return session.Job{
-		Path: path, Command: o.command, Env: o.env, Signals: signals, Guard: guard,
-		MaxRun: time.Duration(o.maxRun), Grace: time.Duration(o.grace),
-		KillMode: runner.KillMode(o.stop.mode), StopSignal: syscall.Signal(o.stop.signal),
-		Background: backgrounds[o.background], IgnoreLoss: o.onLost == "warn",
-	}
 }
 
 // ended returns the exit code of a run, and explains it if runEvents has not done so yet.

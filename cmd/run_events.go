@@ -3,9 +3,8 @@ package cmd
 import (
 	"fmt"
 	"strings"
-	"time"
 
-	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/cmd/internal/ui"
 	"github.com/dlock/dlock/internal/proc"
 	"github.com/dlock/dlock/internal/text"
 	"github.com/dlock/dlock/runner"
@@ -13,8 +12,8 @@ import (
 
 // runEvents prints what happens during a run.
 type runEvents struct {
-	ui   *ui
-	opts *runOptions
+	ui   *ui.Printer
+	opts *jobOptions
 
 	troubles troubles
 }
@@ -22,9 +21,9 @@ type runEvents struct {
 // NotRecorded reports that the lock service has a wrong picture of a run with --once-per.
 func (r *runEvents) NotRecorded(name string, err error, started bool) {
 	if started {
-		r.ui.warn(name, "the end of this run could not be recorded, so --retry-failed may repeat it: %v", err)
+		r.ui.Warn(name, "the end of this run could not be recorded, so --retry-failed may repeat it: %v", err)
 	} else {
-		r.ui.warn(name, "the command did not start, but its period may count as used: %v", err)
+		r.ui.Warn(name, "the command did not start, but its period may count as used: %v", err)
 	}
 }
 
@@ -39,50 +38,42 @@ func (r *runEvents) Runner(e runner.Event) {
 	switch e.Kind {
 	case runner.Stopping:
 		if e.Signal == 0 {
-			r.ui.warn(name, "--max-run %v is over: stopping the command, SIGKILL in %s", &r.opts.maxRun, text.Exact(e.Grace))
+			r.ui.Warn(name, "--max-run %v is over: stopping the command, SIGKILL in %s", &r.opts.maxRun, text.Exact(e.Grace))
 		} else {
-			r.ui.detail(name, "got %s: stopping the command, SIGKILL in %s", signalName(e.Signal), text.Exact(e.Grace))
+			r.ui.Detail(name, "got %s: stopping the command, SIGKILL in %s", signalName(e.Signal), text.Exact(e.Grace))
 		}
 	case runner.Killing:
-		r.ui.warn(name, "got %s again: killing the command with SIGKILL", signalName(e.Signal))
+		r.ui.Warn(name, "got %s again: killing the command with SIGKILL", signalName(e.Signal))
 	case runner.Killed:
 		if e.Grace > 0 {
-			r.ui.warn(name, "the command still ran %s after %v, and got SIGKILL", text.Short(e.Grace), &r.opts.stop.signal)
+			r.ui.Warn(name, "the command still ran %s after %v, and got SIGKILL", text.Short(e.Grace), &r.opts.stop.signal)
 		} else {
-			r.ui.warn(name, "no time was left for %v, so the command got SIGKILL", &r.opts.stop.signal)
+			r.ui.Warn(name, "no time was left for %v, so the command got SIGKILL", &r.opts.stop.signal)
 		}
 	case runner.WaitingForBackground:
 		remedy := "press Ctrl-C, or use --background kill"
 		if backgrounds[r.opts.background] == runner.WaitDaemons {
 			remedy = "press Ctrl-C, or send dlock SIGTERM"
 		}
-		r.ui.progress(name, "the command ended, but left running: %s. Keeping the lock until they end. To stop them, %s", list, remedy)
+		r.ui.Progress(name, "the command ended, but left running: %s. Keeping the lock until they end. To stop them, %s", list, remedy)
 		if r.opts.closes {
-			r.ui.advise(name, "unlike in flock(1), -o does not free the lock while background processes run; for that, use --background ignore")
+			r.ui.Advise(name, "unlike in flock(1), -o does not free the lock while background processes run; for that, use --background ignore")
 			r.opts.closes = false // the event is repeated
 		}
 	case runner.StoppingBackground:
-		r.ui.note(name, "the command ended, but left running: %s. Stopping them", list)
+		r.ui.Note(name, "the command ended, but left running: %s. Stopping them", list)
 	case runner.LeavingDaemons:
-		r.ui.advise(name, "the command ended, and left a daemon that goes on without the lock: %s", list)
-		r.ui.hint("to keep the lock for daemons, add --background wait-daemons")
+		r.ui.Advise(name, "the command ended, and left a daemon that goes on without the lock: %s", list)
+		r.ui.Hint("to keep the lock for daemons, add --background wait-daemons")
 	case runner.NotPermitted:
-		r.ui.warn(name, "no permission to stop %s", list)
+		r.ui.Warn(name, "no permission to stop %s", list)
 	case runner.Remaining:
-		r.ui.warn(name, "still running at the end of the lease: %s", list)
+		r.ui.Warn(name, "still running at the end of the lease: %s", list)
 	case runner.Unguarded:
-		r.ui.advise(name, "cannot start the guard process: %v", e.Err)
+		r.ui.Advise(name, "cannot start the guard process: %v", e.Err)
 	case runner.GuardFailing:
-		r.ui.warn(name, "the guard process keeps dying (%v), so the command may outlive a killed dlock; "+
+		r.ui.Warn(name, "the guard process keeps dying (%v), so the command may outlive a killed dlock; "+
 			"look for a limit or a system call filter in: journalctl -k", e.Err)
-	}
-}
-
-// noteShortGrace says if the lease is too short for --grace.
-func (a *app) noteShortGrace(o *runOptions, lease backend.Lease) {
-	if grace := time.Duration(o.grace); o.graceSet && lease.ShortGrace(grace) < grace {
-		a.ui.note(o.name, "if the lock is lost, the command gets only a third of the TTL to stop, and not the full --grace %v; for that, use --ttl %v",
-			text.Exact(grace), text.Exact(3*grace))
 	}
 }
 

@@ -10,17 +10,17 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/cmd/internal/mistakes"
 	"github.com/dlock/dlock/internal/text"
 	"github.com/dlock/dlock/runner"
 )
 
 // runOptions are the options of dlock run.
 type runOptions struct {
-	lockFlags
+	jobOptions
 	report  reportFlags
 	oncePer oncePerFlags
 
-	name       string
 	named      bool // "--" shows that name is not the command
 	afterDash  bool // name follows "--", where the command is expected
 	path       string
@@ -28,20 +28,10 @@ type runOptions struct {
 	also       []string
 	alsoShared []string
 	pool       members
-	reentrant  bool
-	ttlSet     bool // by the flag
 	minHold    duration
 
 	command     []string
-	env         []string // of the command, if it differs from that of dlock
-	grace       duration
-	graceSet    bool
-	stop        stopFlags
-	maxRun      duration
 	skippedCode count
-	onLost      string
-	background  string
-	closes      bool // flock's -o
 }
 
 func (o *runOptions) addFlags(c *cobra.Command) {
@@ -113,17 +103,15 @@ func (o *runOptions) parse(flags flagSet, args []string) error {
 	if err := o.report.open(flags); err != nil {
 		return err
 	}
-	o.ttlSet = flags.Changed("ttl")
-	if err := cmp.Or(o.check(flags), o.oncePer.check(flags), leaseFromEnv(flags), stopFromEnv(flags), checkRunConflicts(flags), o.checkValues(flags)); err != nil {
+	if err := cmp.Or(o.check(flags), o.oncePer.check(flags), fromVariables(flags, jobVariables...), checkRunConflicts(flags), o.checkValues(flags)); err != nil {
 		return err
 	}
-	o.graceSet = flags.Changed("grace")
 	if flags.Changed("path") {
 		return o.parsePath(flags, args)
 	}
 	switch {
 	case flags.Changed("command"):
-		return &exitError{code: exitUsage, msg: "-c comes before the lock name", hint: shellCommandHint}
+		return &exitError{code: exitUsage, msg: "-c comes before the lock name", hint: mistakes.ShellCommandHint}
 	case len(args) == 0:
 		return &exitError{code: exitUsage, msg: "missing lock name and command", hint: "usage: dlock run NAME -- COMMAND"}
 	}

@@ -19,6 +19,7 @@ type troubles struct {
 	mu      sync.Mutex
 	failing map[string]bool // the locks whose renewals fail
 	warned  string          // the lock that the warning about these failures has named, or ""
+	ended   bool            // no command is left that a loss would stop
 	counts  map[string]int  // of the locks with each trouble
 }
 
@@ -32,7 +33,7 @@ func (t *troubles) forgetFailures() {
 // again. It reports each once for all locks that fail at the same time.
 func (r *runEvents) keep(name string) held.Options {
 	return held.Options{
-		Grace: time.Duration(r.opts.grace),
+		ForJob: true,
 		OnError: func(err error) {
 			if err != nil {
 				r.renewalFailed(name, err)
@@ -50,7 +51,7 @@ func (r *runEvents) renewalFailed(name string, err error) {
 	defer t.mu.Unlock()
 	if len(t.failing) == 0 {
 		t.failing, t.warned = map[string]bool{}, ""
-		r.ui.detail(name, "cannot renew the lock, retrying: %v", err)
+		r.ui.Detail(name, "cannot renew the lock, retrying: %v", err)
 	}
 	t.failing[name] = true
 }
@@ -59,7 +60,7 @@ func (r *runEvents) atRisk(name string, err error, left time.Duration) {
 	t := &r.troubles
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.warned != "" {
+	if t.warned != "" || t.ended {
 		return
 	}
 	t.warned = name
@@ -67,7 +68,7 @@ func (r *runEvents) atRisk(name string, err error, left time.Duration) {
 	if r.opts.onLost == "warn" {
 		then = "the lock is lost"
 	}
-	r.ui.warn(name, "cannot renew the lock: %v; %s in %s unless a renewal succeeds", err, then, text.Short(left))
+	r.ui.Warn(name, "cannot renew the lock: %v; %s in %s unless a renewal succeeds", err, then, text.Short(left))
 }
 
 func (r *runEvents) renewedAgain(name string) {
@@ -78,9 +79,9 @@ func (r *runEvents) renewedAgain(name string) {
 	switch {
 	case len(t.failing) > 0:
 	case t.warned != "":
-		r.ui.warn(t.warned, "the lock is renewed again")
+		r.ui.Warn(t.warned, "the lock is renewed again")
 	default:
-		r.ui.detail(name, "the lock is renewed again")
+		r.ui.Detail(name, "the lock is renewed again")
 	}
 }
 
@@ -94,7 +95,7 @@ func (r *runEvents) names(trouble string) bool {
 	}
 	t.counts[trouble]++
 	if t.counts[trouble] == mostNamed+1 {
-		r.ui.warn(r.opts.name, "further locks of this run %s", trouble)
+		r.ui.Warn(r.opts.name, "further locks of this run %s", trouble)
 	}
 	return t.counts[trouble] <= mostNamed
 }
@@ -112,8 +113,15 @@ func (r *runEvents) Lost(name string, err error) {
 		then = "the command continues without the lock (--on-lost warn)"
 	}
 	if r.names("are lost") {
-		r.ui.fail(name, "lost: "+err.Error()+"; "+then, "")
+		r.ui.Fail(name, "lost: "+err.Error()+"; "+then, "")
 	}
+}
+
+// Finishing ends the warnings that the command will be stopped.
+func (r *runEvents) Finishing() {
+	r.troubles.mu.Lock()
+	defer r.troubles.mu.Unlock()
+	r.troubles.ended = true
 }
 
 // ReleaseFailed reports a lock that was not released. A lock without a lease is free all the same.
@@ -126,13 +134,13 @@ func (r *runEvents) ReleaseFailed(name string, err error, lease backend.Lease) {
 	switch {
 	case !r.names(trouble):
 	case lost:
-		r.ui.warn(name, "the lock was lost before the command ended, so another job may have run at the same time")
+		r.ui.Warn(name, "the lock was lost before the command ended, so another job may have run at the same time")
 	case revoked:
-		r.ui.warn(name, "lost: %v", err)
+		r.ui.Warn(name, "lost: %v", err)
 	case lease.Ends():
 		left := lease.Sent.Add(lease.TTL + lease.Extra).Sub(boottime.Now())
-		r.ui.warn(name, "could not be released, and expires in %s: %v", text.Short(max(0, left)), err)
+		r.ui.Warn(name, "could not be released, and expires in %s: %v", text.Short(max(0, left)), err)
 	default:
-		r.ui.warn(name, "the last run could not be recorded: %v", err)
+		r.ui.Warn(name, "the last run could not be recorded: %v", err)
 	}
 }

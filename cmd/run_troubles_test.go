@@ -9,12 +9,13 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/cmd/internal/ui"
 	"github.com/dlock/dlock/internal/held"
 )
 
 func TestOutageOfManyLocksTakesFewLines(t *testing.T) {
 	var out bytes.Buffer
-	events := &runEvents{ui: &ui{out: &out, verbose: true}, opts: &runOptions{name: "j"}}
+	events := &runEvents{ui: &ui.Printer{Out: &out, Verbose: true}, opts: &jobOptions{name: "j"}}
 	kept := map[string]held.Options{}
 	for i := range 300 {
 		name := fmt.Sprint("lock", i)
@@ -27,7 +28,7 @@ func TestOutageOfManyLocksTakesFewLines(t *testing.T) {
 			all.Go(func() { event(name) })
 		}
 		all.Wait()
-		events.ui.flush()
+		events.ui.Flush()
 		if said := out.String(); strings.Count(said, "\n") != lines || !strings.Contains(said, last) {
 			t.Errorf("want %d lines with %q, got:\n%.500s", lines, last, said)
 		}
@@ -49,6 +50,8 @@ func TestOutageOfManyLocksTakesFewLines(t *testing.T) {
 		})
 	}
 	expect(4, "j: further locks of this run are lost", func(name string) { events.Lost(name, down) })
+	events.Finishing()
+	expect(0, "", func(name string) { kept[name].OnRisk(down, 10*time.Second) })
 	expect(4, "could not be released", func(name string) { events.ReleaseFailed(name, down, backend.Lease{TTL: time.Minute}) })
 	expect(4, "another job may have run", func(name string) { events.ReleaseFailed(name, backend.ErrLost, backend.Lease{}) })
 }

@@ -1,22 +1,153 @@
 package cmd
 
 import (
+	"errors"
+	"io/fs"
+	"os"
+	"os/signal"
+	"slices"
+	"strings"
+	"syscall"
+
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/backend/file"
+	"github.com/dlock/dlock/cmd/internal/job/interrupt"
 	"github.com/dlock/dlock/internal/locks"
+	"github.com/dlock/dlock/internal/locks/target"
 )
 
+// target returns the lock service that the settings name. A command calls it once, since a backend file may be a pipe.
+func (s settings) target() (target.Target, error) {
+	t, err := s.locate()
+	if err != nil {
+		return t, err
+	}
+	return s.complete(t)
+}
+
+// locate follows the first flag, variable or file that names a lock service.
+func (s settings) locate() (target.Target, error) {
+	direct, inFile := lookup(s.flags, "backend"), lookup(s.flags, "backend-file")
+	switch {
+	case s.path() != "":
+		return target.Target{Path: s.path()}, nil
+	case s.usesDefaultLocks():
+		return target.Target{}, nil
+	case inFile.by > direct.by:
+		return targetInFile(inFile)
+	case direct.by != notGiven:
+		return target.FromURL(direct.value, direct.source)
+	}
+	t, err := readTarget(s.machineFile)
+	switch {
+	case errors.Is(err, fs.ErrPermission):
+		return t, usageError("cannot read the lock service of this machine: %v; use sudo, or join the group of this file", err)
+	case isUnreadable(err):
+		return t, usageError("cannot read the lock service of this machine: %v; repair the file, or use --backend", err)
+	}
+	return t, err
+}
+
+// usesDefaultLocks reports whether nothing names a lock service. A machine file that is a dangling link still counts.
+func (s settings) usesDefaultLocks() bool {
+	if s.given("backend") != notGiven || s.given("backend-file") != notGiven {
+		return false
+	}
+	_, err := os.Lstat(s.machineFile)
+	return os.IsNotExist(err)
+}
+
+// complete adds the namespace and the outage to a target.
+func (s settings) complete(t target.Target) (_ target.Target, err error) {
+	if t.Outage, err = s.outage(t.Outage); err != nil {
+		return t, err
+	}
+	namespace := lookup(s.flags, "namespace")
+	if namespace.by == notGiven || t.Path != "" {
+		return t, nil
+	}
+	t.Namespace, t.NamespaceSet = namespace.value, true
+	t.Doubtful = namespace.by == fromVariable && namespace.value == ""
+	if err := backend.CheckName(t.Namespace); err != nil && t.Namespace != "" {
+		return t, usageError("invalid namespace %q: %s", t.Namespace, strings.ReplaceAll(err.Error(), "lock name", "namespace"))
+	}
+	return t, nil
+}
+
+func targetInFile(path setting) (none target.Target, _ error) {
+	switch {
+	case path.value == "":
+		return none, usageError("%s is empty", path.source)
+	case strings.Contains(path.value, "://"):
+		return none, usageError("%s expects a file that contains the URL; pass the URL itself with --backend or DLOCK_BACKEND", path.source)
+	}
+	t, err := readTarget(path.value)
+	if isUnreadable(err) {
+		return none, usageError("%s: %v", path.source, err)
+	}
+	return t, err
+}
+
+func isUnreadable(err error) bool {
+	_, ok := errors.AsType[*fs.PathError](err)
+	return ok
+}
+
+// readTarget is target.FromFile, but a signal ends the wait for a pipe whose writer never comes.
+func readTarget(path string) (target.Target, error) {
+	if !target.IsStream(path) {
+		return target.FromFile(path)
+	}
+	signals := make(chan os.Signal, 1)
+	signal.Notify(signals, append(slices.DeleteFunc([]os.Signal{syscall.SIGINT, syscall.SIGHUP}, signal.Ignored), syscall.SIGTERM)...)
+	defer signal.Stop(signals)
+	var t target.Target
+	done := make(chan error, 1)
+	go func() {
+		var err error
+		t, err = target.FromFile(path)
+		done <- err
+	}()
+	select {
+	case err := <-done:
+		return t, err
+	case sig := <-signals:
+		return target.Target{}, &interrupt.SignalError{Signal: sig.(syscall.Signal)}
+	}
+}
+
 // service opens the lock service that the settings name. Commands send all their requests through it.
-func (a *app) service() (*locks.Service, error) {
-	b, err := a.open()
+func (a *app) service() (*locks.Service, target.Target, error) {
+	t, err := a.settings.target()
+	if err != nil {
+		return nil, t, err
+	}
+	service, err := a.open(t)
+	return service, t, err
+}
+
+// open opens a lock service, and prints its messages.
+func (a *app) open(t target.Target) (*locks.Service, error) {
+	if t.Path == "" {
+		relaxUmask()
+	}
+	service, err := t.Open(a.find, backend.Settings{
+		Alert:  func(msg string) { a.ui.Warn("", "%s", msg) },
+		Warn:   func(msg string) { a.ui.Advise("", "%s", msg) },
+		Note:   func(msg string) { a.ui.Note("", "%s", msg) },
+		Detail: func(msg string) { a.ui.Detail("", "%s", msg) },
+	})
 	if err != nil {
 		return nil, err
 	}
-	return a.serviceOf(b), nil
+	service.OnRetry = func(err error) { a.ui.Progress("", "still trying: %v", err) }
+	return service, nil
 }
 
-func (a *app) serviceOf(b backend.Backend) *locks.Service {
-	s := locks.Open(b)
-	s.Outage = a.settings.outage.length
-	s.OnRetry = func(err error) { a.ui.progress("", "still trying: %v", err) }
-	return s
+// nameOfPath returns the name of the only lock of --path. It reports false for any other lock service.
+func nameOfPath(service *locks.Service) (string, bool) {
+	if p, ok := service.Backend().(*file.Path); ok {
+		return p.Name(), true
+	}
+	return "", false
 }

@@ -3,7 +3,6 @@ package cmd
 import (
 	"cmp"
 	"errors"
-	"os"
 	"runtime"
 	"slices"
 	"strconv"
@@ -30,17 +29,6 @@ func (f *stopFlags) addFlags(c *cobra.Command, prefix, job string) {
 	c.Flags().Var(&f.signal, "stop-signal", prefix+"to stop "+job+", send `SIG` in place of SIGTERM ($DLOCK_STOP_SIGNAL)")
 	completeValues(c, "kill-mode", killModes[:]...)
 	completeValues(c, "stop-signal", "TERM", "INT", "QUIT", "HUP", "USR1", "USR2", "WINCH")
-}
-
-// stopFromEnv completes --kill-mode and --stop-signal. An empty variable counts as unset.
-func stopFromEnv(flags flagSet) error {
-	set := func(flag, variable string) error {
-		if os.Getenv(variable) == "" {
-			return nil
-		}
-		return flagFromEnv(flags, flag, variable)
-	}
-	return cmp.Or(set("kill-mode", "DLOCK_KILL_MODE"), set("stop-signal", "DLOCK_STOP_SIGNAL"))
 }
 
 // killMode is the value of --kill-mode.

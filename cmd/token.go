@@ -39,7 +39,7 @@ type tokenFlags struct {
 	token tokenSource
 }
 
-func (f *tokenFlags) parse(command string, flags flagSet, args []string, s *settings) error {
+func (f *tokenFlags) parse(command string, flags flagSet, args []string, s settings) error {
 	want := 2
 	if flags.Changed("token-file") {
 		want = 1

@@ -1,23 +1,22 @@
 package cmd
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
+	"path/filepath"
 	"strings"
 	"time"
 
 	"github.com/google/uuid"
+	"golang.org/x/sys/unix"
 
-	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/cmd/internal/job/interrupt"
 	"github.com/dlock/dlock/internal/atomicfile"
+	"github.com/dlock/dlock/internal/envfile"
 	"github.com/dlock/dlock/internal/limited"
-	"github.com/dlock/dlock/internal/locks"
 	"github.com/dlock/dlock/internal/text"
-	"github.com/dlock/dlock/runner"
 )
 
 // errNoToken shows none of the text, since a wrong file may contain secrets.
@@ -26,7 +25,7 @@ var errNoToken = errors.New("must contain only the token that dlock acquire has 
 // tokenInFile returns the token in the text of a token file, or "" if there is no text. It accepts a line of an environment
 // file, and the output of dlock acquire --json for the lock name. With short, the first characters are enough.
 func tokenInFile(content, name string, short bool) (string, error) {
-	token, err := valueInFile(content, "DLOCK_TOKEN")
+	token, err := envfile.Value(content, "DLOCK_TOKEN")
 	if strings.HasPrefix(strings.TrimSpace(content), "{") {
 		var printed struct{ Name, Token string }
 		if err = json.Unmarshal([]byte(content), &printed); err != nil || printed.Token == "" {
@@ -60,56 +59,57 @@ func readTokenFile(path, name string, short bool) (string, error) {
 	return token, nil
 }
 
-// readOldToken checks that dlock acquire can replace its token file without a loss, and reads the token in it.
-func (o *acquireOptions) readOldToken() (err error) {
-	if err = atomicfile.Check(o.token.file); err == nil {
-		o.token.value, err = readTokenFile(o.token.file, o.name, false)
+// tokenFile is the path of dlock acquire --token-file. It implements locks.TokenFile.
+type tokenFile struct{ path, lock string }
+
+// Read also checks that the file can be replaced without a loss.
+func (f tokenFile) Read() (string, error) {
+	if err := atomicfile.Check(f.path); err != nil {
+		return "", usageError("--token-file: %v", err)
 	}
-	if err != nil && (!errors.Is(err, fs.ErrNotExist) || atomicfile.Check(o.token.file) != nil) {
-		return usageError("--token-file: %v", err)
+	token, err := readTokenFile(f.path, f.lock, false)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return "", usageError("--token-file: %v", err)
+	}
+	return token, nil
+}
+
+func (f tokenFile) Write(token string) error {
+	if err := atomicfile.WritePrivate(f.path, []byte(token+"\n")); err != nil {
+		return &exitError{code: exitUnavailable, msg: fmt.Sprintf("cannot write the token, so the lock was released: %v", err)}
 	}
 	return nil
 }
 
-// renewOld renews the lock of the old token, and reports false if that token no longer holds it.
-func (a *app) renewOld(service *locks.Service, o *acquireOptions, signals *runner.Signals) (renewed bool, err error) {
-	wait := time.Duration(o.wait)
-	if !o.waitSet && !o.noWait {
-		wait = locks.RequestLimit
+func (f tokenFile) Swap(old, token string) (bool, error) {
+	if dir, err := os.Open(filepath.Dir(f.path)); err == nil {
+		defer dir.Close()
+		lockBriefly(dir)
 	}
-	var grant backend.Grant
-	err = interrupt.Run(signals, func(ctx context.Context) (err error) {
-		grant, err = service.Resume(ctx, o.name, o.token.value, o.mode(), time.Duration(o.ttl), wait)
-		return err
-	})
-	switch {
-	case errors.Is(err, backend.ErrLost):
-		return false, nil
-	case err != nil:
+	if now, err := f.Read(); err != nil || now != old {
 		return false, err
 	}
-	a.ui.detail(o.name, "the token in %s still holds the lock, which was renewed", o.token.file)
-	return true, a.announceGrant(o, grant)
+	return true, f.Write(token)
 }
 
-// checkOldToken refuses to let dlock acquire --pid overwrite the only copy of a token that still holds a detached lock.
-func (a *app) checkOldToken(o *acquireOptions) error {
-	if o.token.value == "" {
-		return nil
+// lockBriefly keeps other dlocks from writing a token into a directory, until dir is closed. It gives up after two seconds,
+// since the user's own flock(1) may hold the directory.
+func lockBriefly(dir *os.File) {
+	end := time.Now().Add(2 * time.Second)
+	for unix.Flock(int(dir.Fd()), unix.LOCK_EX|unix.LOCK_NB) == unix.EWOULDBLOCK && time.Now().Before(end) {
+		time.Sleep(5 * time.Millisecond)
 	}
-	service, err := a.service()
-	if err != nil {
-		return err
-	}
-	defer service.Close()
-	holders, _ := service.Holders(context.Background(), o.name) // the wait for the lock reports an outage
-	for _, h := range holders {
-		if h.Token == o.token.value && h.Owner.Kind == backend.Detached {
-			return &exitError{
-				code: exitUsage, msg: "--token-file: its token still holds the lock, which --pid cannot take over",
-				hint: "leave out --pid, or first: " + a.settings.next("release --token-file "+text.ShellQuote(o.token.file), o.name),
-			}
-		}
-	}
-	return nil
+}
+
+// withTokenFile returns a command for a hint, with the user's --token-file.
+func (s settings) withTokenFile(subcommand, lock string) string {
+	return s.next(subcommand+" --token-file "+text.ShellQuote(lookup(s.flags, "token-file").value), lock)
+}
+
+// explainFileInUse completes the error for a lock that is busy with the token in the file. A step that has crashed stays
+// listed, so the hint names the commands that still accept the token.
+func (s settings) explainFileInUse(busy *exitError) {
+	busy.msg += "; another script or step is running with the token in this --token-file"
+	busy.hint = "if it has crashed, keep the lock with: " + s.withTokenFile("renew", busy.lock) +
+		" or free it with: " + s.withTokenFile("release", busy.lock)
 }

@@ -26,12 +26,6 @@ var (
 	ErrReleased = held.ErrReleased
 )
 
-// The defaults of dlock run.
-const (
-	defaultTTL   = 30 * time.Second
-	defaultGrace = 5 * time.Second
-)
-
 // Options describe a lock. The zero value waits for an exclusive lock.
 type Options struct {
 	// Mode is exclusive by default.
@@ -55,11 +49,11 @@ type Options struct {
 func (o Options) request(name string, limits backend.Limits) (backend.Request, error) {
 	req := backend.Request{
 		Name: name, Mode: cmp.Or(o.Mode, backend.Mode{Kind: backend.Exclusive}),
-		TTL: cmp.Or(o.TTL, defaultTTL), Grace: cmp.Or(o.Grace, defaultGrace), NoWait: o.NoWait,
+		TTL: o.TTL, Grace: cmp.Or(o.Grace, locks.DefaultGrace), NoWait: o.NoWait,
 		Owner: owner.Self(backend.Run, os.Args, o.Reason),
 	}
-	if o.TTL == 0 && limits.Outage > 0 {
-		req.TTL = max(req.TTL, limits.TTLFor(limits.Outage, req.Grace))
+	if o.TTL == 0 {
+		req.TTL = locks.DefaultTTLFor(limits, req.Grace)
 	}
 	switch {
 	case o.Outage < 0 || o.Outage > backend.MaxTTL:
@@ -92,8 +86,7 @@ func Acquire(ctx context.Context, b backend.Backend, name string, o Options) (*L
 	if err = cmp.Or(err, context.Cause(ctx)); err != nil {
 		return nil, err
 	}
-	keep := func(string) acquire.Progress { return acquire.Progress{Keep: held.Options{Grace: req.Grace}} }
-	attempt, err := service.Ask(locks.Plan{Requests: []backend.Request{req}, Waiting: acquire.Options{Progress: keep}})
+	attempt, err := service.Ask(locks.Plan{Requests: []backend.Request{req}})
 	if err != nil {
 		return nil, err
 	}
@@ -167,7 +160,7 @@ func (l *Lock) Fence() uint64 {
 	return l.held.Grant().Fence
 }
 
-// Release releases the lock. Call it when the work has stopped. It gives up after about 10 seconds or after
+// Release releases the lock. Call it when the work has stopped. It gives up after about 20 seconds or after
 // [Options.Outage], and the lock then ends with its lease. The end of ctx shortens that time, but does not prevent the
 // release. The error is an ErrLost if the lock was lost before. Calling Release again is harmless.
 func (l *Lock) Release(ctx context.Context) error {

@@ -13,6 +13,7 @@ import (
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/internal/boottime"
+	"github.com/dlock/dlock/internal/patience"
 	"github.com/dlock/dlock/renew"
 )
 
@@ -28,12 +29,22 @@ func (e *EarlyLossError) Error() string { return e.Err.Error() }
 // Unwrap returns the reason.
 func (e *EarlyLossError) Unwrap() error { return e.Err }
 
-// Options are the fields of renew.Config that a holder may choose. All may be zero.
+// Options say how to keep and release a lock. Most are fields of renew.Config. All may be zero.
 type Options struct {
 	Grace   time.Duration
-	Outage  time.Duration // also how long a release keeps trying
+	Outage  time.Duration
 	OnError func(error)
 	OnRisk  func(err error, left time.Duration)
+
+	// ForJob makes the release outlast any outage that the lease survives. That can take as long as the TTL.
+	ForJob bool
+}
+
+func (o Options) finishLimit(lease backend.Lease) time.Duration {
+	if o.ForJob {
+		return patience.Limit(patience.FinishingJob(o.Outage, lease, o.Grace))
+	}
+	return patience.Limit(patience.Finishing(o.Outage))
 }
 
 // Lock is a lock that keeps itself until Release, Detach or Stop. Several goroutines may use it at once.
@@ -41,7 +52,7 @@ type Lock struct {
 	hold    backend.Hold
 	grant   backend.Grant
 	taken   boottime.Instant
-	outage  time.Duration
+	limit   time.Duration // see FinishLimit
 	keeper  *renew.Keeper
 	ctx     context.Context
 	end     context.CancelCauseFunc
@@ -58,12 +69,13 @@ type Lock struct {
 // Keep starts to keep a lock that was just granted. If its lease is already old, Keep renews it first. ctx can cancel
 // only that request. The error is an *EarlyLossError, and the lock is then released.
 func Keep(ctx context.Context, hold backend.Hold, o Options) (*Lock, error) {
-	l := &Lock{hold: hold, grant: hold.Grant(), taken: boottime.Now(), outage: o.Outage, watched: make(chan struct{})}
+	l := &Lock{hold: hold, grant: hold.Grant(), taken: boottime.Now(), watched: make(chan struct{})}
 	lease, err := fresh(ctx, hold, o.Outage)
 	if err != nil {
 		_ = limited(context.Background(), lostLimit, func(ctx context.Context) error { return hold.Release(ctx, nil) })
 		return nil, &EarlyLossError{err}
 	}
+	l.limit = o.finishLimit(lease)
 	l.ctx, l.end = context.WithCancelCause(context.Background())
 	l.keeper = renew.Keep(hold, lease, renew.Config{
 		Grace: o.Grace, Outage: o.Outage, Lost: backend.Lost(hold), OnLease: l.renewed, OnError: o.OnError, OnRisk: o.OnRisk,
@@ -72,9 +84,6 @@ func Keep(ctx context.Context, hold backend.Hold, o Options) (*Lock, error) {
 	return l, nil
 }
 
-// freshLimit is the time for renewing a lease that is old when it is granted.
-const freshLimit = 7 * time.Second
-
 // fresh returns the lease of a new lock. It renews a lease that is already old, for example because this process was
 // suspended. Even if our lease is over, the service may have kept the lock, and no work depends on it yet.
 func fresh(ctx context.Context, hold backend.Hold, outage time.Duration) (backend.Lease, error) {
@@ -82,7 +91,7 @@ func fresh(ctx context.Context, hold backend.Hold, outage time.Duration) (backen
 	if !lease.Ends() || lease.Deadline().Sub(boottime.Now()) >= lease.TTL/2 {
 		return lease, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, max(freshLimit, contend.Outlast(outage)))
+	ctx, cancel := context.WithTimeout(ctx, patience.Limit(patience.Finishing(outage)))
 	defer cancel()
 	return Await(ctx, overtime, func() (renewed backend.Lease, err error) {
 		err = contend.Retry(ctx, func(ctx context.Context) (err error) {

@@ -7,14 +7,11 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/internal/boottime"
+	"github.com/dlock/dlock/internal/patience"
 )
 
 const (
-	// releaseLimit is the longest time that a release may take, unless Options.Outage is longer. The end of the lease
-	// can shorten it.
-	releaseLimit = 10 * time.Second
 	// leastLimit is the shortest time for a release, even after its context has ended. Some services keep a lock for
 	// longer than our lease, and timeout(1) sends a second signal that must not cancel the release.
 	leastLimit = 500 * time.Millisecond
@@ -30,6 +27,9 @@ const (
 func (l *Lock) Release(ctx context.Context, ran *backend.Result) error {
 	return l.finish(ctx, func(ctx context.Context) error { return l.hold.Release(ctx, ran) })
 }
+
+// FinishLimit returns the longest time that a release may take. The end of the lease can shorten it.
+func (l *Lock) FinishLimit() time.Duration { return l.limit }
 
 // CanDetach reports whether the lock can outlast this process.
 func (l *Lock) CanDetach() bool {
@@ -54,16 +54,12 @@ func (l *Lock) finish(ctx context.Context, request func(context.Context) error) 
 	if l.released {
 		return nil
 	}
-	limit := max(releaseLimit, contend.Outlast(l.outage))
+	limit := l.limit
 	if lost := l.Stop(); lost != nil && !errors.Is(lost, backend.ErrRevoked) {
 		limit = lostLimit
 	}
 	if lease := l.Lease(); lease.Ends() {
-		left := lease.Deadline().Sub(boottime.Now())
-		if l.outage > 0 {
-			left += lease.Extra
-		}
-		limit = min(limit, left)
+		limit = min(limit, lease.Deadline().Sub(boottime.Now())+lease.Extra)
 	}
 	err := limited(ctx, limit, request)
 	l.released = err == nil
@@ -81,7 +77,7 @@ func limited(hurry context.Context, limit time.Duration, request func(context.Co
 
 // Undo releases a hold that was never kept, within the same time limit as Lock.Release.
 func Undo(hold backend.Hold) error {
-	return limited(context.Background(), releaseLimit, func(ctx context.Context) error { return hold.Release(ctx, nil) })
+	return limited(context.Background(), patience.Limit(patience.Finishing(0)), func(ctx context.Context) error { return hold.Release(ctx, nil) })
 }
 
 // UndoAll releases locks under which no work was done, all at the same time. It skips nil. A lock that cannot be

@@ -1,6 +1,7 @@
 package locks
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,52 +9,70 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/internal/held"
 	"github.com/dlock/dlock/internal/locks/keeper"
 	"github.com/dlock/dlock/internal/locks/owner"
+	"github.com/dlock/dlock/internal/patience"
 )
 
 // Step describes a command that runs under a lock that another dlock has taken.
 type Step struct {
-	ID       uint32        // see StepID
-	TTL      time.Duration // replaces the TTL of the lock, if it is positive
-	Keep     held.Options
-	Unlisted func(why error) // warns that a release will not wait for this step. May be nil
+	ID  uint32        // 0 for the StepID of this process
+	TTL time.Duration // replaces the TTL of the lock, if it is positive
+
+	// These functions warn the user, and may be nil.
+	Unlisted    func(why error) // the start was not stored, so a release will not wait for this step
+	StillListed func(why error) // the end was not stored
 }
 
-// Borrow keeps the lock that dlock acquire has taken with this token. Its Release leaves the lock taken. The errors are
-// those of Backend.Attach, or ErrRevoked.
-func (s *Service) Borrow(ctx context.Context, name, token string, step Step) (Lock, error) {
-	st, err := s.Status(ctx, name)
+// borrow keeps the lock of Plan.Token. Its Release leaves the lock taken. The errors are those of Backend.Attach, or
+// ErrRevoked.
+func (a *Attempt) borrow(ctx context.Context) ([]Lock, error) {
+	st, err := a.service.statusWith(ctx, a.looking(), a.name())
 	if err != nil {
-		return Lock{}, err
+		return nil, err
 	}
-	h, err := holderIn(st, token)
+	h, err := holderIn(st, a.plan.Token)
 	if err != nil {
-		return Lock{}, err
+		return nil, err
 	}
-	hold, err := s.share(ctx, name, h, step)
+	hold, err := a.share(ctx, h)
 	if err != nil {
-		return Lock{}, err
+		return nil, err
 	}
-	step.Keep.Outage = s.Limits().Outage
-	l, err := held.Keep(ctx, hold, step.Keep)
-	return Lock{Lock: l, Name: name, Mode: h.Mode}, err
+	return a.keepUnowned(ctx, hold, h.Mode)
+}
+
+// keepUnowned keeps a lock that another dlock has taken.
+func (a *Attempt) keepUnowned(ctx context.Context, hold backend.Hold, mode backend.Mode) ([]Lock, error) {
+	keep := a.plan.Waiting.ProgressOf(a.name()).Keep
+	keep.ForJob = false // such a lock may have a TTL of days, and this run has nothing to release
+	l, err := held.Keep(ctx, hold, keep)
+	if err != nil {
+		return nil, err
+	}
+	return []Lock{{Lock: l, Name: a.name(), Mode: mode}}, nil
 }
 
 // share lets this process work under a lock of dlock acquire. The error is ErrRunning for other holders, and for a
 // script whose keeper cannot stop this process.
-func (s *Service) share(ctx context.Context, name string, h backend.Holder, step Step) (backend.Hold, error) {
+func (a *Attempt) share(ctx context.Context, h backend.Holder) (backend.Hold, error) {
 	if h.Owner.Kind != backend.Detached {
-		return s.joinScript(ctx, name, h)
+		return a.service.joinScript(ctx, a.name(), h)
 	}
-	borrow := func() (backend.Hold, error) {
-		return fetch(ctx, s, s.forToken(), func(ctx context.Context) (backend.Hold, error) { return attach(ctx, s.b, name, h.Token, step.TTL) })
-	}
-	if steps, ok := s.stepsOf(name, h); ok {
-		return beginStep(ctx, steps.New(step.ID, step.Keep.Grace), step.Unlisted, borrow)
+	step := a.plan.Step
+	borrow := func() (backend.Hold, error) { return a.attach(ctx, h.Token, step.TTL) }
+	if steps, ok := a.service.stepsOf(a.name(), h); ok {
+		return beginStep(ctx, steps.New(cmp.Or(step.ID, StepID(os.Getpid())), a.plan.Requests[0].Grace), step, borrow)
 	}
 	return borrow()
+}
+
+func (a *Attempt) attach(ctx context.Context, token string, ttl time.Duration) (backend.Hold, error) {
+	return fetch(ctx, a.service, a.looking(), func(ctx context.Context) (backend.Hold, error) {
+		return attach(ctx, a.service.b, a.name(), token, ttl)
+	})
 }
 
 // joinScript makes the keeper of dlock acquire --pid keep its lock for this process too.
@@ -61,7 +80,7 @@ func (s *Service) joinScript(ctx context.Context, name string, h backend.Holder)
 	if h.Revoked && h.Owner.Watched {
 		return nil, backend.ErrRevoked
 	}
-	ctx, cancel := context.WithTimeout(ctx, writeOutage)
+	ctx, cancel := context.WithTimeout(ctx, patience.Finishing(0))
 	defer cancel()
 	if err := keeperError(h, keeper.Join(ctx, h.Token, os.Getpid())); err != nil {
 		return nil, err
@@ -90,7 +109,8 @@ func keeperError(h backend.Holder, err error) error {
 	switch unreachable := errors.Is(err, keeper.ErrNotFound); {
 	case err == nil:
 		return nil
-	case unreachable && !h.Owner.Watched: // a dlock run. 6762168 erases that mark of a script, so its keeper is asked anyway
+	case unreachable && !h.Owner.Watched:
+		// The holder is a dlock run. Its keeper was asked anyway, since release 0.2.0 erases Watched from a script's record.
 		return backend.ErrRunning
 	case errors.Is(err, keeper.ErrEnding), unreachable && owner.StateOf(h.Owner) == owner.Ended:
 		return fmt.Errorf("%w: %w", backend.ErrLost, keeper.ErrEnding)
@@ -130,11 +150,13 @@ func (h *borrowedHold) Renew(ctx context.Context) (backend.Lease, error) {
 }
 
 // Release renews the lock once more. That shows whether the command had it until its end, and leaves a whole TTL until
-// the next step. After an outage, the last lease remains.
+// the next step. If an outage lasts until ctx ends, the last lease remains.
 func (h *borrowedHold) Release(ctx context.Context, _ *backend.Result) error {
-	ctx, cancel := context.WithTimeout(ctx, stepCheck)
-	defer cancel()
-	if _, err := h.Renew(ctx); errors.Is(err, backend.ErrLost) {
+	err := contend.Retry(ctx, func(ctx context.Context) error {
+		_, err := h.Renew(ctx)
+		return err
+	})
+	if errors.Is(err, backend.ErrLost) {
 		return err
 	}
 	return nil

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"sync"
-	"time"
 
 	"github.com/dlock/dlock/backend"
 )
@@ -18,14 +17,13 @@ type Taken struct {
 // freeAtOnce is the number of requests that FreeCrashed has under way.
 const freeAtOnce = 4
 
-// FreeCrashed frees the locks of a run whose dlock has died, and whose job is proven dead. The run counts as crashed. It
-// outlasts an outage of the given length, or a brief one. The result has an error, or nil, for each lock.
+// FreeCrashed frees the locks of a run whose dlock has died, and whose job is proven dead. The run counts as crashed. The
+// result has an error, or nil, for each lock.
 //
 // The first lock is freed last. It gives the run its name, and its next holder may need the others without waiting.
-func (s *Service) FreeCrashed(ctx context.Context, taken []Taken, outage time.Duration) []error {
+func (s *Service) FreeCrashed(ctx context.Context, taken []Taken) []error {
 	p := s.forToken()
-	p.outage = max(p.outage, outage)
-	others, cancel := context.WithTimeout(ctx, p.outage+RequestLimit)
+	others, cancel := context.WithTimeout(ctx, p.during+RequestLimit)
 	defer cancel()
 	errs := make([]error, len(taken))
 	var all sync.WaitGroup
@@ -44,7 +42,7 @@ func (s *Service) FreeCrashed(ctx context.Context, taken []Taken, outage time.Du
 	return errs
 }
 
-func (s *Service) free(ctx context.Context, l Taken, p patience) error {
+func (s *Service) free(ctx context.Context, l Taken, p tries) error {
 	err := s.retry(ctx, p, func(ctx context.Context) error {
 		_, err := s.b.Revoke(ctx, l.Name, l.Token, true)
 		return err

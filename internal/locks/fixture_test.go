@@ -81,6 +81,24 @@ func take(t *testing.T, s *Service, req backend.Request) Lock {
 	return taken[0]
 }
 
+// takeFirst returns the first lock of a plan.
+func takeFirst(ctx context.Context, s *Service, p Plan) (Lock, error) {
+	attempt, err := s.Ask(p)
+	if err != nil {
+		return Lock{}, err
+	}
+	taken, err := attempt.Take(ctx)
+	if err != nil {
+		return Lock{}, err
+	}
+	return taken[0], nil
+}
+
+// stepPlan is that of dlock run --token.
+func stepPlan(token string, id uint32) Plan {
+	return Plan{Requests: []backend.Request{{Name: "j", Grace: grace}}, Token: token, Step: Step{ID: id}}
+}
+
 // acquireToken does what dlock acquire does.
 func acquireToken(t *testing.T, s *Service, mode backend.Kind) string {
 	t.Helper()

@@ -7,15 +7,27 @@ import (
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/internal/held"
 	"github.com/dlock/dlock/internal/locks/acquire"
+	"github.com/dlock/dlock/internal/patience"
 )
 
 // Inspect is Backend.Inspect, but outlasts a brief outage.
 func (s *Service) Inspect(ctx context.Context, names ...string) ([]backend.Status, error) {
-	return fetch(ctx, s, s.forReading(names...), func(ctx context.Context) ([]backend.Status, error) { return s.Glance(ctx, names...) })
+	return s.inspectWith(ctx, s.forReading(names...), names)
 }
 
-// Glance is Inspect with a single try, for a caller that asks again or can do without the answer.
-func (s *Service) Glance(ctx context.Context, names ...string) ([]backend.Status, error) {
+// InspectPatiently is Inspect, but outlasts the same outage as the jobs.
+func (s *Service) InspectPatiently(ctx context.Context, names ...string) ([]backend.Status, error) {
+	p := s.forReading(names...)
+	p.during = patience.Finishing(s.Limits().Outage)
+	return s.inspectWith(ctx, p, names)
+}
+
+func (s *Service) inspectWith(ctx context.Context, p tries, names []string) ([]backend.Status, error) {
+	return fetch(ctx, s, p, func(ctx context.Context) ([]backend.Status, error) { return s.InspectOnce(ctx, names...) })
+}
+
+// InspectOnce is Inspect with a single try, for a caller that asks again or can do without the answer.
+func (s *Service) InspectOnce(ctx context.Context, names ...string) ([]backend.Status, error) {
 	ctx, cancel := context.WithTimeout(ctx, RequestLimit)
 	defer cancel()
 	list, err := s.inspect(ctx, names...)
@@ -37,7 +49,11 @@ func (s *Service) Holders(ctx context.Context, name string) ([]backend.Holder, e
 
 // Status returns the state of a lock that the caller is about to change. It has Err if the holders are unknown.
 func (s *Service) Status(ctx context.Context, name string) (backend.Status, error) {
-	return fetch(ctx, s, s.forToken(), func(ctx context.Context) (backend.Status, error) { return s.inspectOne(ctx, name) })
+	return s.statusWith(ctx, s.forToken(), name)
+}
+
+func (s *Service) statusWith(ctx context.Context, p tries, name string) (backend.Status, error) {
+	return fetch(ctx, s, p, func(ctx context.Context) (backend.Status, error) { return s.inspectOne(ctx, name) })
 }
 
 func (s *Service) inspectOne(ctx context.Context, name string) (backend.Status, error) {

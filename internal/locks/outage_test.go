@@ -86,13 +86,13 @@ func TestPatienceOfARun(t *testing.T) {
 		within                     time.Duration
 	}{
 		"no wait":                     {noWait, 0, 0, time.Minute, free, "unavailable", givesUp},
-		"no wait, frequent job":       {noWait, 59 * time.Minute, 0, time.Minute, free, "unavailable", givesUp},
+		"no wait, frequent job":       {noWait, time.Minute, 0, time.Minute, free, "unavailable", 17 * time.Second},
 		"no wait, hourly job":         {noWait, time.Hour, 0, time.Minute, free, "taken", 62 * time.Second},
-		"hourly job, shorter outage":  {noWait, time.Hour, 5 * time.Second, time.Minute, free, "unavailable", 9 * time.Second},
+		"hourly job, shorter outage":  {noWait, time.Hour, 5 * time.Second, time.Minute, free, "taken", 62 * time.Second},
 		"no wait, busy":               {noWait, 0, failover, 0, busy, "busy", 0},
 		"long wait":                   {time.Hour, 0, 0, 50 * time.Minute, free, "taken", 51 * time.Minute},
 		"long wait, shorter outage":   {time.Hour, 0, time.Second, 50 * time.Minute, free, "taken", 51 * time.Minute},
-		"short wait":                  {time.Second, 0, 0, time.Minute, free, "unavailable", 3 * time.Second},
+		"short wait":                  {time.Second, 0, 0, time.Minute, free, "unavailable", 5 * time.Second},
 		"short wait in an outage":     {time.Second, 0, failover, failover, free, "taken", failover + 2*time.Second},
 		"short wait, too long outage": {time.Second, 0, failover, time.Hour, free, "unavailable", failover + 6*time.Second},
 		"short wait, busy":            {time.Second, 0, failover, 0, busy, "late", time.Second},
@@ -164,14 +164,4 @@ func TestWaitForSeveralLocksOutlastsTheirLeases(t *testing.T) {
 			}
 		})
 	}
-}
-
-func TestResumeHonoursTheWait(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
-		s, link := connect(new(memorytest.Server))
-		token := acquireToken(t, s, backend.Exclusive)
-		link.cut(failover)
-		_, err := s.Resume(t.Context(), "j", token, backend.Mode{Kind: backend.Exclusive}, 0, time.Hour)
-		check(t, err)
-	})
 }

@@ -129,7 +129,7 @@ func (a *Attempt) memberRequest(name string) backend.Request {
 }
 
 func (a *Attempt) acquireMember(ctx context.Context, req backend.Request, progress func(string) acquire.Progress) (Lock, error) {
-	options := acquire.Options{Progress: progress, Outage: a.plan.Waiting.Outage}
+	options := acquire.Options{Progress: progress}
 	taken, err := acquire.Ask(a.service.b, []backend.Request{req}, options).Take(ctx)
 	if err != nil {
 		return Lock{}, err

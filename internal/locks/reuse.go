@@ -10,7 +10,6 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/internal/boottime"
-	"github.com/dlock/dlock/internal/held"
 	"github.com/dlock/dlock/internal/locks/acquire"
 	"github.com/dlock/dlock/internal/locks/keeper"
 	"github.com/dlock/dlock/internal/locks/owner"
@@ -20,22 +19,20 @@ import (
 // ErrNotInJob means that a process does not run under the dlock run that holds a lock.
 var ErrNotInJob = errors.New("does not run under the dlock that holds this lock")
 
-// Reuse keeps the lock if a dlock that started this process holds it. Otherwise it reports false. The error is an
+// reuse keeps the lock if a dlock that started this process holds it. Otherwise it returns no lock. The error is an
 // *acquire.ParentError if the lock is held in a mode that allows less than the request asks for.
-func (s *Service) Reuse(ctx context.Context, req backend.Request, step Step) (l Lock, found bool, err error) {
-	hold, _, err := s.outer(ctx, req, step)
+func (a *Attempt) reuse(ctx context.Context) ([]Lock, error) {
+	hold, _, err := a.outer(ctx)
 	if hold == nil || err != nil {
-		return Lock{}, false, err
+		return nil, err
 	}
-	step.Keep.Outage = s.Limits().Outage
-	kept, err := held.Keep(ctx, hold, step.Keep)
-	return Lock{Lock: kept, Name: req.Name, Mode: req.Mode}, err == nil, err
+	return a.keepUnowned(ctx, hold, a.plan.Requests[0].Mode)
 }
 
-// ReuseFor is Reuse for a script and its subshells, for which the outer dlock then keeps the lock too. It returns the
-// outer holder. Further errors are ErrLost and ErrNotInJob.
-func (s *Service) ReuseFor(ctx context.Context, req backend.Request, script proc.Process, subshells []proc.Process) (backend.Grant, *backend.Holder, error) {
-	hold, h, err := s.outer(ctx, req, Step{ID: StepID(os.Getpid())})
+// JoinOuter makes an outer dlock keep its lock for a script and its subshells too, which then need no keeper. It returns
+// the outer holder, or nil if there is none. The errors are ErrLost, ErrNotInJob, and those of a reentrant Take.
+func (a *Attempt) JoinOuter(ctx context.Context, script proc.Process, subshells []proc.Process) (backend.Grant, *backend.Holder, error) {
+	hold, h, err := a.outer(ctx)
 	if hold == nil || err != nil {
 		return backend.Grant{}, nil, err
 	}
@@ -44,6 +41,9 @@ func (s *Service) ReuseFor(ctx context.Context, req backend.Request, script proc
 	}
 	if acquire.OnlyJobHolds(h.Token) { // there is no outer step
 		return backend.Grant{}, nil, &acquire.ParentError{Holder: h}
+	}
+	if err := a.storeToken(ctx, h); err != nil {
+		return backend.Grant{}, nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, acquire.AnswerLimit)
 	defer cancel()
@@ -63,8 +63,9 @@ func (s *Service) ReuseFor(ctx context.Context, req backend.Request, script proc
 }
 
 // outer returns the hold of an enclosing dlock, or nil.
-func (s *Service) outer(ctx context.Context, req backend.Request, step Step) (backend.Hold, backend.Holder, error) {
-	st, err := s.Status(ctx, req.Name)
+func (a *Attempt) outer(ctx context.Context) (backend.Hold, backend.Holder, error) {
+	s, req := a.service, a.plan.Requests[0]
+	st, err := s.statusWith(ctx, a.looking(), req.Name)
 	if err = cmp.Or(err, st.Err); err != nil {
 		return nil, backend.Holder{}, err
 	}
@@ -78,7 +79,7 @@ func (s *Service) outer(ctx context.Context, req backend.Request, step Step) (ba
 	if !h.Mode.Covers(req.Mode) {
 		return nil, h, &acquire.ParentError{Holder: h}
 	}
-	hold, err := s.share(ctx, req.Name, h, step)
+	hold, err := a.share(ctx, h)
 	if errors.Is(err, backend.ErrRunning) { // a dlock run, or the keeper of an earlier release
 		if _, isParent := owner.Parent([]backend.Holder{h}); !isParent {
 			return nil, h, nil // it would not stop this process

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/contend"
+	"github.com/dlock/dlock/internal/backoff"
 	"github.com/dlock/dlock/internal/locks/acquire"
 	"github.com/dlock/dlock/internal/locks/owner"
 )
@@ -60,9 +61,9 @@ func asRevoker(ctx context.Context) context.Context {
 // AwaitRelease waits until the token no longer holds the lock. A waiter may then have it. After limit, the error is a
 // *backend.BusyError with that holder.
 func (s *Service) AwaitRelease(ctx context.Context, name, token string, limit time.Duration) error {
-	const firstPause, lastPause = 20 * time.Millisecond, 500 * time.Millisecond
+	pauses := backoff.New(20*time.Millisecond, 500*time.Millisecond)
 	end := time.Now().Add(limit)
-	for pause := firstPause; ; pause = min(2*pause, lastPause) {
+	for {
 		brief, cancel := context.WithTimeout(ctx, min(acquire.AnswerLimit, max(time.Until(end), time.Second)))
 		h, err := s.holderOf(brief, name, token)
 		cancel()
@@ -74,7 +75,7 @@ func (s *Service) AwaitRelease(ctx context.Context, name, token string, limit ti
 		case over:
 			return &backend.BusyError{Holders: []backend.Holder{h}}
 		}
-		if err := contend.Sleep(ctx, min(pause, time.Until(end))); err != nil {
+		if err := contend.Sleep(ctx, min(pauses.Next(), time.Until(end))); err != nil {
 			return err
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/dlock/dlock/backend/backendtest/memorytest"
 	"github.com/dlock/dlock/internal/boottime/virtualtime"
 	"github.com/dlock/dlock/internal/locks/acquire"
+	"github.com/dlock/dlock/internal/patience"
 )
 
 func TestRequestsOutlastABriefOutage(t *testing.T) {
@@ -17,27 +18,27 @@ func TestRequestsOutlastABriefOutage(t *testing.T) {
 		outlasts time.Duration
 		request  func(ctx context.Context, s *Service, token string) error
 	}{
-		"release": {writeOutage, func(ctx context.Context, s *Service, token string) error {
+		"release": {patience.Finishing(0), func(ctx context.Context, s *Service, token string) error {
 			return s.Release(ctx, "j", token, StepProgress{})
 		}},
-		"renew": {writeOutage, func(ctx context.Context, s *Service, token string) error {
+		"renew": {patience.Finishing(0), func(ctx context.Context, s *Service, token string) error {
 			_, err := s.Renew(ctx, "j", token, 0)
 			return err
 		}},
-		"revoke": {writeOutage, func(ctx context.Context, s *Service, token string) error {
+		"revoke": {patience.Finishing(0), func(ctx context.Context, s *Service, token string) error {
 			_, err := s.Revoke(ctx, "j", Revocation{Prefix: token})
 			return err
 		}},
-		"step": {writeOutage, func(ctx context.Context, s *Service, token string) error {
-			l, err := s.Borrow(ctx, "j", token, Step{ID: 1})
+		"step": {patience.Finishing(0), func(ctx context.Context, s *Service, token string) error {
+			l, err := takeFirst(ctx, s, stepPlan(token, 1))
 			Undo([]Lock{l})
 			return err
 		}},
-		"inspect": {readOutage, func(ctx context.Context, s *Service, _ string) error {
+		"inspect": {patience.Reading, func(ctx context.Context, s *Service, _ string) error {
 			_, err := s.Inspect(ctx)
 			return err
 		}},
-		"forget": {readOutage, func(ctx context.Context, s *Service, _ string) error {
+		"forget": {patience.Reading, func(ctx context.Context, s *Service, _ string) error {
 			_, err := s.Forget(ctx, "other", Selection{})
 			return err
 		}},

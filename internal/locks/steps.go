@@ -49,12 +49,13 @@ func callingSteps(steps schedule.Steps, p *backend.PeriodRecord) (ids []uint32) 
 // stepHold is a borrowed lock whose command is stopped before the lock is freed.
 type stepHold struct {
 	backend.Hold
-	step *schedule.Step
+	step        *schedule.Step
+	stillListed func(why error) // may be nil
 }
 
 // beginStep stores the step, and then calls borrow. In this order, either a release sees the step, or the step sees that
 // the lock is gone. If the service grants the lock but keeps refusing the record, the step runs after a warning.
-func beginStep(ctx context.Context, step *schedule.Step, warn func(error), borrow func() (backend.Hold, error)) (backend.Hold, error) {
+func beginStep(ctx context.Context, step *schedule.Step, say Step, borrow func() (backend.Hold, error)) (backend.Hold, error) {
 	for again := true; ; again = false {
 		unlisted := await(ctx, overtime, step.Begin)
 		if errors.Is(unlisted, backend.ErrRevoked) {
@@ -68,10 +69,10 @@ func beginStep(ctx context.Context, step *schedule.Step, warn func(error), borro
 		if again && backend.Retryable(unlisted) {
 			continue // the outage is over
 		}
-		if unlisted != nil && warn != nil {
-			warn(unlisted)
+		if unlisted != nil && say.Unlisted != nil {
+			say.Unlisted(unlisted)
 		}
-		return stepHold{hold, step}, nil
+		return stepHold{hold, step, say.StillListed}, nil
 	}
 }
 
@@ -94,11 +95,18 @@ func (h stepHold) Renew(ctx context.Context) (backend.Lease, error) {
 	return lease, nil
 }
 
-// Release ends the step. If that cannot be stored, a release only takes longer.
+// Release ends the step, and keeps trying until ctx ends. A step that stays listed looks like one that has crashed.
 func (h stepHold) Release(ctx context.Context, ran *backend.Result) error {
-	err := h.Hold.Release(ctx, ran)
-	_ = h.step.End(ctx)
-	return err
+	lost := h.Hold.Release(ctx, ran)
+	err := h.step.End(ctx)
+	for backend.Retryable(err) && contend.Sleep(ctx, firstPause) == nil {
+		err = h.step.End(ctx)
+	}
+	unreachable := backend.Retryable(err) || (err != nil && ctx.Err() != nil)
+	if unreachable && h.stillListed != nil {
+		h.stillListed(err)
+	}
+	return lost
 }
 
 // StepProgress receives what a person should know while a release waits for steps.
@@ -144,7 +152,7 @@ func (s *Service) stopSteps(ctx context.Context, steps schedule.Steps, stop sche
 	if _, running := steps.Running(seen, stop.Spared); running {
 		return fetch(ctx, s, s.forToken(), request)
 	}
-	running, err := fetch(ctx, s, patience{firstTry: RequestLimit}, request)
+	running, err := fetch(ctx, s, tries{first: RequestLimit}, request)
 	if !backend.Retryable(err) {
 		return running, nil
 	}

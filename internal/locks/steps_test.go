@@ -12,7 +12,6 @@ import (
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/backendtest/memorytest"
 	"github.com/dlock/dlock/internal/boottime/virtualtime"
-	"github.com/dlock/dlock/internal/held"
 )
 
 const grace = 20 * time.Second
@@ -32,7 +31,7 @@ func newJob(t *testing.T, server *memorytest.Server, mode backend.Kind) *job {
 }
 
 func (j *job) borrow(id uint32) (Lock, error) {
-	return j.service.Borrow(j.t.Context(), "j", j.token, Step{ID: id, Keep: held.Options{Grace: grace}})
+	return takeFirst(j.t.Context(), j.service, stepPlan(j.token, id))
 }
 
 func (j *job) begin() Lock {

@@ -5,12 +5,11 @@ import (
 	"errors"
 	"time"
 
-	"github.com/google/uuid"
-
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/internal/held"
 	"github.com/dlock/dlock/internal/locks/acquire"
 	"github.com/dlock/dlock/internal/locks/schedule"
+	"github.com/dlock/dlock/internal/patience"
 	"github.com/dlock/dlock/renew"
 )
 
@@ -19,30 +18,14 @@ type Lock struct {
 	*held.Lock
 	Name     string
 	Mode     backend.Mode
-	Schedule *schedule.Job // nil if another process has taken the lock
+	Owned    bool          // this run has taken the lock, and must release it
+	Schedule *schedule.Job // nil unless Owned
 	MinHold  time.Duration // after a command, the lock stays taken until so long after its grant
 	Member   bool          // of the pool whose slot is the first lock
 }
 
-// Plan says which locks a run needs, and how it waits for them.
-type Plan struct {
-	Requests []backend.Request // without tokens. The first one gives the run its name
-	Waiting  acquire.Options
-
-	Command  []string
-	Schedule schedule.Options
-	MinHold  time.Duration // of the first lock, and of its member
-	Pool     []string      // the members, if the first lock has a slot for each
-}
-
 // ErrNoMinHold means that the locks of a service end with their process.
 var ErrNoMinHold = errors.New("this lock cannot outlast its process")
-
-// Check is Limits.Check for a request that has no token yet.
-func Check(limits backend.Limits, req backend.Request) error {
-	req.Token = uuid.Nil.String()
-	return limits.Check(req)
-}
 
 // Attempt is the wait of one run for its locks.
 type Attempt struct {
@@ -51,15 +34,13 @@ type Attempt struct {
 	asked   time.Time
 	jobs    []*schedule.Job // of each request
 	waiting *acquire.Attempt
+	rival   bool // another script uses the token file; see FileInUse
 }
 
 // Ask notes the time at which a run asks for its locks. That time decides its period, its order among the runs with
 // --replace, and the end of its wait. Ask sends no request.
 func (s *Service) Ask(p Plan) (*Attempt, error) {
-	p = s.withOutage(p)
-	if len(p.Pool) > 0 {
-		p.Requests[0].Owner.Pool = p.Requests[0].Name
-	}
+	p = s.complete(p)
 	a := &Attempt{service: s, plan: p, asked: time.Now()}
 	for _, req := range p.Requests {
 		job, err := schedule.Ask(s.b, req, p.Command, p.Schedule)
@@ -69,23 +50,57 @@ func (s *Service) Ask(p Plan) (*Attempt, error) {
 		a.jobs = append(a.jobs, job)
 		p.Schedule = schedule.Options{} // the period belongs to the first lock
 	}
-	p.Waiting.MinHold = p.MinHold > 0
 	a.waiting = acquire.Ask(s.b, p.Requests, p.Waiting)
 	return a, nil
 }
 
-// Take acquires all locks or none, and returns them in the order of the requests, with the member of a pool last.
-// The error is an *acquire.LockError, ErrNoMinHold, or the cause for which ctx was cancelled. Take may be called again.
-//
-// A run that holds some locks and waits for another starts over if an outage ends their leases.
+func (a *Attempt) name() string { return a.plan.Requests[0].Name }
+
+// looking returns the tries of a request that comes before or in place of the request for the lock.
+func (a *Attempt) looking() tries {
+	return a.service.outlasting(patience.Looking(a.plan.Requests[0], a.plan.Waiting.Wait))
+}
+
+// Take returns the locks of the run in the order of the requests, with the member of a pool last. If the plan allows it,
+// Take uses a lock that is taken already. Otherwise it acquires all locks or none. The error is an *acquire.LockError,
+// ErrNoMinHold, or the cause for which ctx was cancelled. Take may be called again.
 func (a *Attempt) Take(ctx context.Context) ([]Lock, error) {
 	for answered := false; ; answered = true {
-		locks, err := a.takeOnce(ctx)
-		outage := errors.Is(err, renew.ErrLate) || answered && backend.Retryable(err)
-		if !errors.Is(err, acquire.ErrStartOver) && (!outage || ctx.Err() != nil || a.plan.Requests[0].NoWait || a.waitIsOver()) {
+		locks, err := a.existing(ctx)
+		if err != nil {
+			return nil, a.failed(err)
+		} else if locks != nil {
+			return locks, nil
+		}
+		if locks, err = a.takeOnce(ctx); !a.startsOver(ctx, err, answered) {
 			return locks, err
 		}
 	}
+}
+
+// existing returns the lock of an earlier dlock that the plan wants to use, or nil.
+func (a *Attempt) existing(ctx context.Context) ([]Lock, error) {
+	switch {
+	case a.plan.Token != "":
+		return a.borrow(ctx)
+	case a.plan.Reentrant:
+		return a.reuse(ctx)
+	case a.plan.TokenFile != nil:
+		return a.resume(ctx)
+	}
+	return nil, nil
+}
+
+// startsOver reports whether a run asks for its locks again after err. That happens if it has held some locks and waited
+// for another, and an outage has ended their leases. answered says that the service has worked in an earlier round.
+func (a *Attempt) startsOver(ctx context.Context, err error, answered bool) bool {
+	outage := errors.Is(err, renew.ErrLate) || (answered && backend.Retryable(err))
+	stillWaits := ctx.Err() == nil && !a.plan.Requests[0].NoWait && !a.waitIsOver()
+	return errors.Is(err, acquire.ErrStartOver) || (outage && stillWaits)
+}
+
+func (a *Attempt) failed(err error) error {
+	return &acquire.LockError{Request: a.plan.Requests[0], Err: err}
 }
 
 func (a *Attempt) waitIsOver() bool {
@@ -99,13 +114,20 @@ func (a *Attempt) takeOnce(ctx context.Context) ([]Lock, error) {
 	}
 	var locks []Lock
 	for i, req := range a.plan.Requests {
-		a.jobs[i].Granted(taken[i].Grant().Token)
-		locks = append(locks, Lock{Lock: taken[i], Name: req.Name, Mode: req.Mode, Schedule: a.jobs[i]})
+		a.jobs[i].Granted(taken[i].Grant().Token, taken[i].FinishLimit())
+		locks = append(locks, Lock{Lock: taken[i], Name: req.Name, Mode: req.Mode, Owned: true, Schedule: a.jobs[i]})
 	}
 	locks[0].MinHold = a.plan.MinHold
 	if a.plan.MinHold > 0 && !locks[0].CanDetach() {
 		Undo(locks)
 		return nil, ErrNoMinHold
+	}
+	if err := a.storeToken(ctx, backend.Holder{Token: locks[0].Grant().Token, Mode: locks[0].Mode}); err != nil {
+		Undo(locks)
+		if _, busy := errors.AsType[*backend.BusyError](err); busy {
+			return nil, acquire.ErrStartOver // the next round waits for the token in the file
+		}
+		return nil, a.failed(err)
 	}
 	if a.plan.Requests[0].Detached {
 		_ = await(ctx, 0, func(ctx context.Context) error { return schedule.NoteUse(ctx, a.service.b, locks[0].Name) })
@@ -118,6 +140,7 @@ func (a *Attempt) takeOnce(ctx context.Context) ([]Lock, error) {
 		Undo(locks)
 		return nil, err
 	}
+	member.Owned = true
 	return append(locks, member), nil
 }
 
@@ -131,12 +154,15 @@ func Undo(locks []Lock) {
 }
 
 // HandOver ends the renewals of a lock of dlock acquire, and lets deliver pass its token on. A lock that was lost before
-// gives a *held.EarlyLossError. After an error, HandOver releases the lock, and calls kept if that fails too.
+// gives a *held.EarlyLossError. After an error, HandOver releases a lock that it owns, and calls kept if that fails too.
 func (l Lock) HandOver(deliver func(backend.Grant) error, kept func(why error)) (err error) {
 	if lost := l.Stop(); lost != nil {
 		err = &held.EarlyLossError{Err: lost}
 	} else if err = deliver(l.Grant()); err == nil {
 		return nil
+	}
+	if !l.Owned {
+		return err
 	}
 	if failed := l.Release(context.Background(), nil); failed != nil && !errors.Is(failed, backend.ErrLost) {
 		kept(failed)

@@ -3,7 +3,6 @@ package locks
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -19,28 +18,22 @@ var ErrInStep = errors.New("still in use by the dlock run --token that has start
 // Renew extends the lock of dlock acquire with this token. A positive ttl replaces its TTL. The errors are those of
 // Backend.Attach.
 func (s *Service) Renew(ctx context.Context, name, token string, ttl time.Duration) (backend.Grant, error) {
-	if _, err := s.statusFor(ctx, name, token); err != nil {
+	if _, err := s.statusFor(ctx, s.forToken(), name, token); err != nil {
 		return backend.Grant{}, err
 	}
-	return s.renew(ctx, name, token, ttl)
-}
-
-func (s *Service) renew(ctx context.Context, name, token string, ttl time.Duration) (backend.Grant, error) {
 	return fetch(ctx, s, s.forToken(), func(ctx context.Context) (backend.Grant, error) {
-		hold, err := s.b.Attach(ctx, name, token, ttl)
+		hold, err := attach(ctx, s.b, name, token, ttl)
 		if err != nil {
 			return backend.Grant{}, err
 		}
-		grant := hold.Grant()
-		grant.Lease, err = hold.Renew(ctx)
-		return grant, err
+		return hold.Grant(), nil
 	})
 }
 
 // statusFor returns the state of a lock, or ErrLost for the token of a run that has left its lock to --min-hold. A user
 // who may not read the state may still use a token.
-func (s *Service) statusFor(ctx context.Context, name, token string) (backend.Status, error) {
-	st, err := s.Status(ctx, name)
+func (s *Service) statusFor(ctx context.Context, p tries, name, token string) (backend.Status, error) {
+	st, err := s.statusWith(ctx, p, name)
 	switch {
 	case backend.Retryable(err):
 		return st, err
@@ -53,7 +46,7 @@ func (s *Service) statusFor(ctx context.Context, name, token string) (backend.St
 // Release frees the lock of dlock acquire with this token. It first stops the steps that run under it. The script of
 // dlock acquire --pid goes on without its lock. The errors are ErrInStep, and those of Backend.Attach.
 func (s *Service) Release(ctx context.Context, name, token string, say StepProgress) error {
-	st, err := s.statusFor(ctx, name, token)
+	st, err := s.statusFor(ctx, s.forToken(), name, token)
 	if err != nil {
 		return err
 	}
@@ -95,18 +88,4 @@ func releaseScript(ctx context.Context, h backend.Holder) error {
 	ctx, cancel := context.WithTimeout(ctx, RequestLimit)
 	defer cancel()
 	return keeperError(h, keeper.Release(ctx, h.Token))
-}
-
-// Resume is Renew for a caller that takes the lock in this mode if the token no longer holds it. The error is then
-// ErrLost. A lock in another mode gives ErrInvalid. Resume outlasts an outage for as long as the caller would wait.
-func (s *Service) Resume(ctx context.Context, name, token string, mode backend.Mode, ttl, wait time.Duration) (backend.Grant, error) {
-	s = &Service{b: s.b, Outage: max(s.Limits().Outage, min(wait, backend.MaxTTL)), OnRetry: s.OnRetry}
-	st, err := s.statusFor(ctx, name, token)
-	if err != nil {
-		return backend.Grant{}, err
-	}
-	if h, err := holderIn(st, token); err == nil && h.Mode != mode {
-		return backend.Grant{}, fmt.Errorf("%w: the token holds the lock as %v, not as %v", backend.ErrInvalid, h.Mode, mode)
-	}
-	return s.renew(ctx, name, token, ttl)
 }

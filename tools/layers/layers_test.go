@@ -24,13 +24,15 @@ const module = "github.com/dlock/dlock"
 var layers = [][]string{
 	{"."},
 	{"cmd", "lock", "bench"},
+	{"cmd/internal/mistakes"},
+	{"cmd/internal/ui"},
 	{"cmd/internal/show"},
 	{"cmd/internal/job"},
 	{"internal/locks"},
 	{"backend/services"},
 	{"backend/*"}, // one package for each service
 	{"backend/internal", "backend/record", "backend/queue", "internal/httpclient"},
-	{"runner", "renew", "internal/held", "backend/contend"},
+	{"runner", "renew", "internal/held", "internal/patience", "backend/contend"},
 	{"backend"},
 	{"internal"},
 }

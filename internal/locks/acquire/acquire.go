@@ -26,7 +26,6 @@ const (
 // Options say how long to wait, and where to report progress. All may be zero.
 type Options struct {
 	Wait        time.Duration // for all locks together; 0: no limit
-	Outage      time.Duration // that each lock survives after its grant
 	MaxWaiters  int           // give up if so many others wait already; 0: no limit
 	MinHold     bool          // the holder probably uses --min-hold, since this run does
 	CheckParent bool          // refuse to wait for a dlock that has started this process

@@ -11,14 +11,11 @@ import (
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/internal/locks/schedule"
+	"github.com/dlock/dlock/internal/patience"
 )
 
-const (
-	// lookPause is the time between two looks of a waiter with --replace or --supersede.
-	lookPause = 500 * time.Millisecond
-	// confirmLimit is how long a new holder tries to learn whether it is still the newest. Its renewals go on meanwhile.
-	confirmLimit = time.Minute
-)
+// lookPause is the time between two looks of a waiter with --replace or --supersede.
+const lookPause = 500 * time.Millisecond
 
 // order implements --replace and --supersede. Of the runs with these flags, the one that asked last wins. Each takes a
 // turn in the record beside the lock before it asks for the lock. An older one leaves as soon as it reads a newer turn,
@@ -206,7 +203,7 @@ func (o *order) confirm(ctx context.Context, first *firstWait) (err error) {
 	} else if o.unused.Load() {
 		o.turn.Precede() // a run that has taken a turn since may have revoked this holder
 	}
-	ctx, cancel := context.WithTimeout(ctx, max(confirmLimit, contend.Outlast(o.req.Outage)))
+	ctx, cancel := context.WithTimeout(ctx, patience.Limit(patience.Looking(o.req, 0))) // the renewals go on meanwhile
 	defer cancel()
 	if err := contend.Retry(ctx, o.check); err != nil {
 		return err

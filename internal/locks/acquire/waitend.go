@@ -7,16 +7,18 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/contend"
+	"github.com/dlock/dlock/internal/patience"
 )
 
 // limitWait returns a context that ends with errWaitOver at the end of a wait. If the service does not work then, the
-// wait goes on until it does, or until req.Outage is over. Otherwise a short --wait would be less patient than --no-wait.
-// limitWait watches the service through the functions of req, which must be set.
-func limitWait(ctx context.Context, req *backend.Request, end time.Time) (context.Context, context.CancelFunc) {
-	if req.Outage == 0 {
+// wait goes on until it does, or for patience.PastWait. limitWait watches the service through the functions of req, which
+// must be set.
+func (w *waiter) limitWait(ctx context.Context, req *backend.Request) (context.Context, context.CancelFunc) {
+	end := w.asked.Add(w.o.Wait)
+	extra := patience.PastWait(*req, time.Until(end))
+	if extra == 0 || w.b.Limits().NoDeadline { // a kernel always answers
 		return context.WithDeadlineCause(ctx, end, errWaitOver)
 	}
-	patience := contend.Overtime(*req)
 	var downSince atomic.Pointer[time.Time] // nil while the service works
 	downSince.Store(new(time.Now()))
 	failed, waiting := req.Failed, req.Waiting
@@ -33,11 +35,11 @@ func limitWait(ctx context.Context, req *backend.Request, end time.Time) (contex
 		return waiting(wait)
 	}
 
-	ctx, stop := context.WithDeadlineCause(ctx, end.Add(patience), errWaitOver)
+	ctx, stop := context.WithTimeoutCause(ctx, max(0, time.Until(end))+extra, errWaitOver)
 	ctx, leave := context.WithCancelCause(ctx)
 	go func() {
 		for pause := time.Until(end); contend.Sleep(ctx, pause) == nil; pause = 100 * time.Millisecond {
-			if since := downSince.Load(); since == nil || time.Since(*since) >= patience {
+			if since := downSince.Load(); since == nil || time.Since(*since) >= extra {
 				leave(errWaitOver)
 			}
 		}

@@ -40,9 +40,7 @@ func (w *waiter) take(ctx context.Context, req backend.Request) (*held.Lock, err
 	if err != nil {
 		return nil, err
 	}
-	keep := w.say.Keep
-	keep.Outage = w.o.Outage
-	l, err := held.Keep(ctx, hold, keep)
+	l, err := held.Keep(ctx, hold, w.say.Keep)
 	if err != nil {
 		return nil, err
 	}
@@ -82,11 +80,8 @@ func (w *waiter) acquire(ctx context.Context, req backend.Request) (backend.Hold
 		timer := time.AfterFunc(AnswerLimit+w.b.Limits().Login+contend.Overtime(req), func() { leave(backend.ErrNoAnswer) })
 		defer timer.Stop()
 	} else if w.o.Wait > 0 {
-		if w.b.Limits().NoDeadline {
-			req.Outage = 0 // a kernel always answers
-		}
 		var stop context.CancelFunc
-		ctx, stop = limitWait(ctx, &req, w.asked.Add(w.o.Wait))
+		ctx, stop = w.limitWait(ctx, &req)
 		defer stop()
 	}
 	return held.Await(ctx, overtime, func() (backend.Hold, error) {

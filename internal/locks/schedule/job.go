@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/internal/boottime"
+	"github.com/dlock/dlock/internal/patience"
 )
 
 // Options say when a job runs. With the zero value, it always does.
@@ -20,12 +20,15 @@ type Options struct {
 	RetryFailed bool // only a success uses up the period
 }
 
+// Gap returns the shortest time between two scheduled runs, or 0 if the job is not periodic.
+func (o Options) Gap() time.Duration { return o.Period.length }
+
 // Job is one run of a command that may be periodic. Call its methods while the lock is held, except Refuse. They accept nil.
 type Job struct {
 	store   backend.PeriodStore
 	name    string
 	request request
-	outage  time.Duration // that the record of a start and of its end outlasts
+	limit   time.Duration // for storing a start or its end, with all tries
 	waited  func() time.Duration
 	claimed bool // the service may have stored this start
 }
@@ -40,7 +43,8 @@ func Ask(b backend.Backend, req backend.Request, command []string, o Options) (*
 	}
 	began := boottime.Now()
 	return &Job{
-		store: store, name: req.Name, outage: req.Outage, request: o.request(req, command, time.Now()),
+		store: store, name: req.Name, request: o.request(req, command, time.Now()),
+		limit:  patience.Limit(patience.Finishing(req.Outage)),
 		waited: func() time.Duration { return boottime.Now().Sub(began) },
 	}, nil
 }
@@ -62,11 +66,8 @@ func fingerprint(command []string) uint16 {
 
 func shortHost(host string) string { return fmt.Sprintf("%.64s", host) }
 
-// Time limits, with all retries.
-const (
-	recordLimit = 10 * time.Second
-	minorLimit  = 2 * time.Second // for a change that this run does not depend on
-)
+// minorLimit is the time for a change that this run does not depend on, with all tries.
+const minorLimit = 2 * time.Second
 
 // Skip is the run that has used up a period.
 type Skip struct {
@@ -88,7 +89,7 @@ func (j *Job) Claim(ctx context.Context, last *backend.LastRun) (skip *Skip, err
 		j.preserve(ctx, last)
 		return nil, nil
 	}
-	err = j.update(ctx, recordLimit, func(rec *record, r request) error {
+	err = j.update(ctx, j.limit, func(rec *record, r request) error {
 		next, usedBy, err := decide(rec.Starts, last, r)
 		if err != nil {
 			return err
@@ -126,7 +127,7 @@ func (j *Job) LockHasJob(ctx context.Context) bool {
 		return false
 	}
 	found := false
-	err := j.update(ctx, minorLimit, func(rec *record, _ request) error {
+	err := j.update(ctx, j.limit, func(rec *record, _ request) error {
 		found = len(rec.periods()) > 0
 		return nil
 	})
@@ -138,11 +139,7 @@ func (j *Job) Finish(ctx context.Context, ran *backend.Result) error {
 	if j == nil || !j.claimed || ran == nil {
 		return nil
 	}
-	limit := minorLimit
-	if ran.ExitCode == 0 {
-		limit = recordLimit
-	}
-	return j.update(ctx, limit, func(rec *record, _ request) error {
+	return j.update(ctx, j.limit, func(rec *record, _ request) error {
 		if i := slices.IndexFunc(rec.Starts, j.isOwn); i >= 0 {
 			rec.Starts[i].Result = ran
 		}
@@ -155,7 +152,7 @@ func (j *Job) Undo(ctx context.Context) error {
 	if j == nil || !j.claimed {
 		return nil
 	}
-	return j.update(ctx, minorLimit, func(rec *record, _ request) error {
+	return j.update(ctx, j.limit, func(rec *record, _ request) error {
 		rec.Starts = slices.DeleteFunc(rec.Starts, j.isOwn)
 		return nil
 	})
@@ -168,9 +165,6 @@ type edit func(*record, request) error
 
 // update stores the result of an edit.
 func (j *Job) update(ctx context.Context, limit time.Duration, e edit) error {
-	if j.claimed || limit == recordLimit {
-		limit = max(limit, contend.Outlast(j.outage))
-	}
 	return place{j.store, j.name}.update(ctx, limit, func(rec *record, now time.Time) (bool, error) {
 		r := j.request
 		r.Started, r.waited = now, j.waited()
@@ -181,9 +175,10 @@ func (j *Job) update(ctx context.Context, limit time.Duration, e edit) error {
 	})
 }
 
-// Granted notes the token with which the run holds its lock.
-func (j *Job) Granted(token string) {
+// Granted notes the token with which the run holds its lock. Recording then gets at least as long as the release.
+func (j *Job) Granted(token string, releaseLimit time.Duration) {
 	if j != nil {
 		j.request.Token = token
+		j.limit = max(j.limit, releaseLimit)
 	}
 }

@@ -35,7 +35,7 @@ func (j *Job) Refuse(ctx context.Context, holders []backend.Holder) (Refusal, er
 	for pause := 50 * time.Millisecond; ; pause = min(2*pause, 500*time.Millisecond) {
 		final := !patient || time.Since(began) >= claimDelay
 		var refusal Refusal
-		err := j.update(ctx, recordLimit, func(rec *record, r request) (err error) {
+		err := j.update(ctx, j.limit, func(rec *record, r request) (err error) {
 			refusal = Refusal{}
 			if refusal.Started, err = r.runOfPeriod(rec.Starts); final && refusal.Started == nil && err == nil {
 				refusal.Warn = rec.noteRefusal(r, id)

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/dlock/dlock/cmd/internal/job/interrupt"
+	"github.com/dlock/dlock/internal/locks/target"
 	"github.com/dlock/dlock/internal/proc"
 	"github.com/dlock/dlock/runner"
 )
@@ -25,10 +26,10 @@ var jobMarks = []string{"RUNNER_TRACKING_ID", "VSTS_PROCESS_LOOKUP_ID", "JENKINS
 
 // Task is what the background process cannot find out itself.
 type Task struct {
-	Process     proc.Process   // for which it works
-	Subshells   []proc.Process // of Process, in which the first process was started
-	BackendFile []byte         // the content of a backend file that it cannot open, or nil
-	Outputs     []int          // descriptors above 2 that it inherits, and keeps until Link.Detach
+	Process   proc.Process   // for which it works
+	Subshells []proc.Process // of Process, in which the first process was started
+	Target    target.Target
+	Outputs   []int // descriptors above 2 that it inherits, and keeps until Link.Detach
 }
 
 // Start starts this program again in the background, to work for a process. It returns the exit code that the

@@ -3,29 +3,28 @@
 package crash
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"net/url"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
-	"time"
 
+	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/backend/services"
 	"github.com/dlock/dlock/internal/locks"
+	"github.com/dlock/dlock/internal/locks/target"
 )
 
 // Run contains the locks of a run, and all that is needed to reach their service. It may contain secrets.
 type Run struct {
 	Locks  []locks.Taken
-	Outage time.Duration // that the run was to survive
+	Target target.Target
 
-	URL          string // as the run has read it at its start
-	URLFile      string // where newer credentials may be, or ""
-	Namespace    string
-	NamespaceSet bool
-
-	Dir string // for relative paths in URL and Env
+	Dir string // for relative paths in Target and Env
 	Env []string
 
 	JSON, Quiet, Verbose bool // how to print messages
@@ -34,13 +33,11 @@ type Run struct {
 // Encode returns the input of Decode. It is a query string, since JSON would change bytes that are not UTF-8, and its
 // first use of a type would delay the command.
 func (r Run) Encode() []byte {
+	service, _ := r.Target.MarshalText() // it never fails
 	v := url.Values{
-		"outage": {r.Outage.String()}, "url": {r.URL}, "url-file": {r.URLFile}, "dir": {r.Dir},
+		"target": {string(service)}, "dir": {r.Dir},
 		"env":  {strings.Join(r.Env, "\x00")},
 		"json": {strconv.FormatBool(r.JSON)}, "quiet": {strconv.FormatBool(r.Quiet)}, "verbose": {strconv.FormatBool(r.Verbose)},
-	}
-	if r.NamespaceSet {
-		v.Set("namespace", r.Namespace)
 	}
 	for _, l := range r.Locks {
 		v.Add("lock", l.Token+" "+l.Name)
@@ -63,7 +60,6 @@ func Decode(in io.Reader) (Run, error) {
 		return Run{}, errInput
 	}
 	r := Run{
-		URL: v.Get("url"), URLFile: v.Get("url-file"), Namespace: v.Get("namespace"), NamespaceSet: v.Has("namespace"),
 		Dir: v.Get("dir"), Env: strings.Split(v.Get("env"), "\x00"),
 		JSON: v.Get("json") == "true", Quiet: v.Get("quiet") == "true", Verbose: v.Get("verbose") == "true",
 	}
@@ -71,7 +67,7 @@ func Decode(in io.Reader) (Run, error) {
 		token, name, _ := strings.Cut(l, " ")
 		r.Locks = append(r.Locks, locks.Taken{Name: name, Token: token})
 	}
-	if r.Outage, err = time.ParseDuration(v.Get("outage")); err != nil {
+	if r.Target.UnmarshalText([]byte(v.Get("target"))) != nil {
 		return Run{}, errInput
 	}
 	return r, nil
@@ -84,4 +80,32 @@ func (r Run) Enter() {
 		_ = os.Setenv(name, value) // no program can read a variable with an invalid name
 	}
 	_ = os.Chdir(r.Dir)
+}
+
+// Free frees the locks, and returns an error or nil for each. If the service refuses the credentials, Free takes new ones
+// from the backend file. It prints nothing, since the run has printed all warnings about its settings.
+func (r Run) Free() []error {
+	pinned := r.Target
+	pinned.File = "" // the file may name another service by now
+	service, err := pinned.Open(services.Find, target.Silent())
+	if err != nil {
+		return slices.Repeat([]error{err}, len(r.Locks))
+	}
+	errs := r.freeThrough(service)
+	if r.Target.File == "" || !errors.Is(errors.Join(errs...), backend.ErrDenied) {
+		return errs
+	}
+	newer, err := r.Target.Reread()
+	if err != nil {
+		return errs
+	}
+	if again, err := newer.Open(services.Find, target.Silent()); err == nil && again.Limits().Address == service.Limits().Address {
+		return r.freeThrough(again)
+	}
+	return errs
+}
+
+func (r Run) freeThrough(service *locks.Service) []error {
+	defer service.Close()
+	return service.FreeCrashed(context.Background(), r.Locks)
 }

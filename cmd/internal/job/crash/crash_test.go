@@ -8,18 +8,21 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/internal/locks"
+	"github.com/dlock/dlock/internal/locks/target"
 )
 
 var example = Run{
-	Locks:  []locks.Taken{{Name: "a b&c=%;", Token: "1-2"}, {Name: "ü/x", Token: "3-4"}},
-	Outage: 2 * time.Minute,
-	URL:    "redis://:hunter2%zz;+@host/0?a=b&c", URLFile: "/etc/dlock/backend", NamespaceSet: true,
+	Locks: []locks.Taken{{Name: "a b&c=%;", Token: "1-2"}, {Name: "ü/x", Token: "3-4"}},
+	Target: target.Target{
+		Outage: 2 * time.Minute,
+		URL:    "redis://:hunter2%zz;+@host/0?a=b&c", File: "/etc/dlock/backend", NamespaceSet: true,
+	},
 	Dir: "/home/\xff", Env: []string{"A=line\nbreak", "B=\xfe="}, Verbose: true,
 }
 
 func TestDecodeReturnsWhatWasEncoded(t *testing.T) {
 	other := example
-	other.NamespaceSet, other.JSON, other.Quiet, other.Verbose = false, true, true, false
+	other.Target.NamespaceSet, other.JSON, other.Quiet, other.Verbose = false, true, true, false
 	for _, want := range []Run{example, other} {
 		if got, err := Decode(bytes.NewReader(want.Encode())); err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("got %+v, %v\nwant %+v", got, err, want)

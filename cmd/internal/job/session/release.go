@@ -7,26 +7,23 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/cmd/internal/job/interrupt"
 	"github.com/dlock/dlock/internal/boottime"
+	"github.com/dlock/dlock/internal/held"
 )
 
-// recordGrace is how long the record of a periodic job may take after a signal.
-const recordGrace = 500 * time.Millisecond
-
-// release releases all locks at the same time, and reports failures. exitCode is nil if no command ran. A signal cancels
-// a slow release.
+// release releases all locks at the same time, and reports failures. exitCode is nil if no command ran.
 func (s *session) release(exitCode *int, lost losses) error {
+	s.events.Finishing()
+	s.shutdown.JobEnded()
+	hurry, cancel := s.shutdown.Context()
+	defer cancel()
 	errs := make([]error, len(s.List))
-	_ = interrupt.Run(s.Signals, func(hurry context.Context) error {
-		var others sync.WaitGroup
-		defer others.Wait()
-		for i, l := range s.List[1:] {
-			others.Go(func() { errs[i+1] = s.releaseOne(hurry, l, exitCode, lost[l.Name]) })
-		}
-		errs[0] = s.releaseOne(hurry, s.List[0], exitCode, lost[s.List[0].Name])
-		return nil
-	})
+	var others sync.WaitGroup
+	for i, l := range s.List[1:] {
+		others.Go(func() { errs[i+1] = s.releaseOne(hurry, l, exitCode, lost[l.Name]) })
+	}
+	errs[0] = s.releaseOne(hurry, s.List[0], exitCode, lost[s.List[0].Name])
+	others.Wait()
 	return errors.Join(errs...)
 }
 
@@ -36,7 +33,7 @@ func (s *session) releaseOne(hurry context.Context, l Lock, exitCode *int, lost 
 	if exitCode != nil {
 		ran = s.result(*exitCode)
 	}
-	if lost == nil || errors.Is(lost, backend.ErrRevoked) && !s.IgnoreLoss {
+	if stillHeld := lost == nil || (errors.Is(lost, backend.ErrRevoked) && !s.IgnoreLoss); stillHeld {
 		s.record(hurry, l, ran)
 	}
 	if ran != nil {
@@ -64,15 +61,13 @@ func (s *session) releaseAfter(hurry context.Context, l Lock, ran *backend.Resul
 
 // record stores how a periodic job has ended, or gives its period back if it did not start.
 func (s *session) record(hurry context.Context, l Lock, ran *backend.Result) {
-	ctx, cancel := context.WithCancel(context.Background())
-	defer cancel()
-	defer context.AfterFunc(hurry, func() { time.AfterFunc(recordGrace, cancel) })()
-	var err error
-	if ran != nil {
-		err = l.Schedule.Finish(ctx, ran)
-	} else {
-		err = l.Schedule.Undo(ctx)
-	}
+	const overtime = 100 * time.Millisecond // a file system that hangs ignores the context
+	_, err := held.Await(hurry, overtime, func() (none struct{}, _ error) {
+		if ran == nil {
+			return none, l.Schedule.Undo(hurry)
+		}
+		return none, l.Schedule.Finish(hurry, ran)
+	})
 	if err != nil {
 		s.events.NotRecorded(l.Name, err, ran != nil)
 	}

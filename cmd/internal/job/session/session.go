@@ -58,6 +58,8 @@ type Events interface {
 	Runner(runner.Event)
 	// Lost receives why a lock was lost while the command was running.
 	Lost(name string, err error)
+	// Finishing says that no command runs any longer. The locks are still renewed until their release.
+	Finishing()
 	// ReleaseFailed receives why a lock could not be released, and its last lease.
 	ReleaseFailed(name string, err error, lease backend.Lease)
 	// NotRecorded receives why the service does not know that a periodic job has ended, or that it did not start.
@@ -68,7 +70,8 @@ type Events interface {
 type session struct {
 	Locks
 	Job
-	events Events
+	events   Events
+	shutdown interrupt.Shutdown
 
 	began   boottime.Instant // when all locks were held
 	process *runner.Command  // nil until the command starts
@@ -77,7 +80,7 @@ type session struct {
 // Run runs the job, and releases the locks in any case. The error says why the command did not start. It can be
 // an *interrupt.SignalError, a *held.EarlyLossError, a *runner.StartError, or an error of package schedule.
 func Run(taken Locks, job Job, events Events) (Outcome, error) {
-	s := &session{Locks: taken, Job: job, events: events, began: boottime.Now()}
+	s := &session{Locks: taken, Job: job, events: events, shutdown: interrupt.WatchShutdown(), began: boottime.Now()}
 	defer func() {
 		if r := recover(); r != nil {
 			s.panicked()
@@ -89,6 +92,9 @@ func Run(taken Locks, job Job, events Events) (Outcome, error) {
 		if err = s.start(); err == nil {
 			return s.wait(), nil
 		}
+	}
+	if stopped, ok := errors.AsType[*interrupt.SignalError](err); ok {
+		s.shutdown.Note(stopped.Signal)
 	}
 	return Outcome{Skipped: skip, ReleaseErr: s.release(nil, nil)}, err
 }
@@ -155,9 +161,6 @@ func notStarted(err error) error {
 func (s *session) wait() Outcome {
 	stopWatching := s.watchLosses()
 	out := Outcome{Result: s.process.Wait()}
-	for len(s.Signals.C) > 0 {
-		<-s.Signals.C // it was for the command, and must not hurry the release
-	}
 	lost := stopWatching()
 	if out.Cause != runner.Ended || s.IgnoreLoss { // otherwise the command ended before it was told to
 		out.Lost = lost.first(s.List)

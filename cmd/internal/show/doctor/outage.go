@@ -4,21 +4,19 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/locks"
 	"github.com/dlock/dlock/internal/text"
 )
-
-// grace is the default of dlock run --grace.
-const grace = 5 * time.Second
 
 // checkOutage says how long an outage of the service a job survives, and compares that with Limits.Outage. The service may
 // have granted a shorter lease than ttl.
 func checkOutage(limits backend.Limits, ttl time.Duration, granted backend.Lease) backend.Check {
 	const check = "outage"
 	wanted := limits.Outage
-	promised := limits.Survives(ttl, grace)
-	survived := min(promised, granted.Paced(wanted).Survives(grace))
+	promised := limits.Survives(ttl, locks.DefaultGrace)
+	survived := min(promised, granted.Paced(wanted).Survives(locks.DefaultGrace))
 	found := "jobs survive an outage of up to " + text.Exact(survived) + " with a TTL of " + text.Exact(ttl)
-	needed := limits.TTLFor(wanted, grace)
+	needed := limits.TTLFor(wanted, locks.DefaultGrace)
 	switch {
 	case limits.NoDeadline:
 		return backend.Good(check, "jobs have no lease that could end")

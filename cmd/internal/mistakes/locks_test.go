@@ -1,13 +1,13 @@
-package cmd
+package mistakes
 
 import (
 	"bytes"
-	"io"
 	"strings"
 	"testing"
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/file"
+	"github.com/dlock/dlock/cmd/internal/ui"
 )
 
 func TestDefaultFilesInCIOrAPod(t *testing.T) {
@@ -24,10 +24,9 @@ func TestDefaultFilesInCIOrAPod(t *testing.T) {
 		}
 		t.Setenv(c.variable, c.value)
 		var said bytes.Buffer
-		a := newApp(nil, io.Discard, &said)
-		a.ui.ci = inCI()
-		a.warnUnprotected(file.New(file.Options{Dir: t.TempDir(), Implicit: c.implicit}), []backend.Request{{Name: "j"}})
-		a.ui.flush()
+		u := &ui.Printer{Out: &said, CI: ui.InCI()}
+		WarnUnprotected(u, file.New(file.Options{Dir: t.TempDir(), Implicit: c.implicit}), []backend.Request{{Name: "j"}})
+		u.Flush()
 		if strings.Contains(said.String(), "warning: j: no lock service is set") != c.warns {
 			t.Errorf("%+v: %q", c, &said)
 		}

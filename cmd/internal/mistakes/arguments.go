@@ -1,4 +1,4 @@
-package cmd
+package mistakes
 
 import (
 	"fmt"
@@ -10,11 +10,13 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/dlock/dlock/cmd/internal/job/background"
+	"github.com/dlock/dlock/cmd/internal/ui"
+	"github.com/dlock/dlock/internal/text"
 )
 
-// warnMisread warns of arguments that are valid, but probably mean something else than the user thinks. line is the whole
+// WarnMisread warns of arguments that are valid, but probably mean something else than the user thinks. line is the whole
 // command line, and args is what the flags have left of it.
-func (a *app) warnMisread(c *cobra.Command, line, args []string) {
+func WarnMisread(u *ui.Printer, c *cobra.Command, line, args []string) {
 	if len(args) == 0 || len(line) < len(args) || background.Started() { // Root has no line, and a keeper would warn again
 		return
 	}
@@ -25,29 +27,29 @@ func (a *app) warnMisread(c *cobra.Command, line, args []string) {
 	}
 	for i := 1; i < len(line); i++ {
 		if slices.Contains(args, line[i]) {
-			a.warnSplitDuration(c.Flags(), line[i-1], line[i])
+			warnSplitDuration(u, c.Flags(), line[i-1], line[i])
 		}
 	}
 	for _, name := range args {
 		switch {
 		case c.Flags().Changed("path"): // there is no name
 		case hasTypographicDash(name):
-			a.ui.warn(name, "this was taken as a lock name, and not as a flag")
-			a.ui.followUp(dashHint)
-		case strings.TrimSpace(name) != name && (c.Name() == "run" || a.ui.forPeople()):
-			a.ui.warn("", "the lock name %q begins or ends with a space, so it is another lock than %q", name, strings.TrimSpace(name))
+			u.Warn(name, "this was taken as a lock name, and not as a flag")
+			u.FollowUp(dashHint)
+		case strings.TrimSpace(name) != name && (c.Name() == "run" || u.ForPeople()):
+			u.Warn("", "the lock name %q begins or ends with a space, so it is another lock than %q", name, strings.TrimSpace(name))
 		case strings.Contains(name, "*") && (c.Name() == "inspect" || c.Name() == "forget"):
-			a.ui.hint("%q is one lock name, and not a pattern. To list all locks: %s", name, a.settings.next("inspect"))
+			u.Hint("%q is one lock name, and not a pattern. To list all locks: %s", name, Suggest(c.Flags(), "inspect"))
 		}
 	}
 	isTimeout := func(arg string) bool { return arg == "--timeout" || strings.HasPrefix(arg, "--timeout=") }
 	if c.Name() == "run" && slices.ContainsFunc(line, isTimeout) && !c.Flags().Changed("max-run") {
-		a.ui.hint("as with flock(1), --timeout limits only the wait for the lock. To limit the command, use --max-run")
+		u.Hint("as with flock(1), --timeout limits only the wait for the lock. To limit the command, use --max-run")
 	}
 }
 
 // warnSplitDuration warns of "--wait 10 min", whose second word has become a lock name.
-func (a *app) warnSplitDuration(flags flagSet, previous, word string) {
+func warnSplitDuration(u *ui.Printer, flags *pflag.FlagSet, previous, word string) {
 	value := previous
 	if strings.HasPrefix(previous, "-") { // --wait=10 or -w10
 		value = strings.TrimLeftFunc(previous, func(r rune) bool { return !unicode.IsDigit(r) })
@@ -56,12 +58,12 @@ func (a *app) warnSplitDuration(flags flagSet, previous, word string) {
 	if !ok {
 		return
 	}
-	first, _ := parseDuration(value)
+	first, _ := text.ParseDuration(value)
 	flags.Visit(func(f *pflag.Flag) {
-		d, err := parseDuration(f.Value.String())
+		d, err := text.ParseDuration(f.Value.String())
 		if err == nil && d == first && (f.Value.Type() == "D" || f.Name == "once-per") {
-			a.ui.warn("", "%q was taken as a lock name, and --%s is only %v", word, f.Name, new(duration(d)))
-			a.ui.followUp(fmt.Sprintf("write a duration as one word: --%s %s", f.Name, joined))
+			u.Warn("", "%q was taken as a lock name, and --%s is only %v", word, f.Name, text.Exact(d))
+			u.FollowUp(fmt.Sprintf("write a duration as one word: --%s %s", f.Name, joined))
 		}
 	})
 }
@@ -80,13 +82,13 @@ var daysIn = map[string]int{"w": 7, "week": 7, "month": 30, "year": 365}
 
 // joinDuration returns the duration that two words such as "10 min" or "1h 30m" stand for.
 func joinDuration(value, word string) (joined string, ok bool) {
-	d, err := parseDuration(value)
+	d, err := text.ParseDuration(value)
 	if err != nil || word == "" {
 		return "", false
 	}
 	hasUnit := func(s string) bool { return unicode.IsLetter(rune(s[len(s)-1])) }
 	if hasUnit(value) {
-		rest, err := parseDuration(word)
+		rest, err := text.ParseDuration(word)
 		return value + word, err == nil && hasUnit(word) && rest < d // in "--max-run 4m 5m", 5m names a job
 	}
 	word = strings.ToLower(word)

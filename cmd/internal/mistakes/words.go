@@ -1,10 +1,9 @@
-package cmd
+package mistakes
 
 import (
 	"cmp"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"unicode"
@@ -33,8 +32,8 @@ var intents = []struct{ words, purpose, command, args string }{
 
 const backendHint = "name the lock service with a flag: dlock run --backend URL NAME -- COMMAND"
 
-// unknownSubcommand returns the error for a first word that is not a subcommand.
-func unknownSubcommand(c *cobra.Command, args []string) error {
+// UnknownSubcommand returns the error for a first word that is not a subcommand.
+func UnknownSubcommand(c *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
 	}
@@ -42,7 +41,7 @@ func unknownSubcommand(c *cobra.Command, args []string) error {
 	if strings.Contains(args[0], "://") { // it may contain a password
 		msg = "a URL is not a command"
 	}
-	return &exitError{code: exitUsage, msg: msg, hint: subcommandHint(c, args[0], args[1:])}
+	return &Error{Msg: msg, Hint: subcommandHint(c, args[0], args[1:])}
 }
 
 func subcommandHint(root *cobra.Command, word string, rest []string) string {
@@ -52,8 +51,7 @@ func subcommandHint(root *cobra.Command, word string, rest []string) string {
 			if len(args) > 0 && len(rest) > 0 {
 				args[0] = rest[0]
 			}
-			s := settings{repeated: repeatedFlags(root.Flags())}
-			return "to " + intent.purpose + ": " + s.next(intent.command, args...)
+			return "to " + intent.purpose + ": " + Suggest(root.Flags(), intent.command, args...)
 		}
 	}
 	near := root.SuggestionsFor(word)
@@ -62,19 +60,20 @@ func subcommandHint(root *cobra.Command, word string, rest []string) string {
 		return dashHint
 	case strings.Contains(word, "://"):
 		return backendHint
-	case isPath && !isProgram(word) && len(rest) > 0:
+	case isPath && !IsProgram(word) && len(rest) > 0:
 		return "to lock a file, as flock(1) does: dlock flock " + text.ShellQuote(word) + " COMMAND"
 	case isPath:
 		return "to run it under a lock: dlock run NAME -- " + text.ShellQuote(word)
 	case len(near) > 0:
 		return "did you mean: dlock " + strings.Join(near, ", dlock ")
-	case len(rest) > 0 || isProgram(word):
+	case len(rest) > 0 || IsProgram(word):
 		return "to run a command under a lock: dlock run NAME -- COMMAND"
 	}
 	return "list the commands: dlock --help"
 }
 
-func isProgram(word string) bool {
+// IsProgram reports whether a word names a program that dlock could run.
+func IsProgram(word string) bool {
 	_, err := runner.Find(word)
 	return err == nil
 }
@@ -91,30 +90,32 @@ var missingFlags = []struct{ subcommand, flags, hint string }{
 	{"run", "force f", "to run a periodic job again, leave out --once-per. To stop the holder of the lock first, use --replace"},
 	{"acquire", "force f", "to stop the holder of the lock first, use --replace"},
 	{"run", "dry-run", "to see whether the lock is free and the job is due: dlock inspect NAME"},
-	{"run", "c", shellCommandHint},
+	{"run", "c", ShellCommandHint},
 	{"inspect", "o", "use --json or --format prometheus. To write a file, use --output FILE"},
 	{"inspect", "all a", "without a name, it lists all locks: dlock inspect"},
 	{"forget", "all a", "to list all locks that it would remove: dlock forget --dry-run --older-than 1s"},
 }
 
-// flagError explains an error in the flags of c. args is the whole command line.
-func flagError(c *cobra.Command, args []string, err error) error {
-	e := &exitError{code: exitUsage, msg: err.Error(), hint: "see " + c.CommandPath() + " --help"}
-	if name := withOneDash(c, args); name != "" {
-		e.msg, e.hint = "unknown flag: -"+name, "write two dashes: --"+name
-	} else if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok {
-		e.hint = cmp.Or(flagHint(c, args, unknown.GetSpecifiedName()), e.hint)
+// FlagError explains an error in the flags of c. all has every subcommand, and args is the whole command line.
+func FlagError(c *cobra.Command, all []*cobra.Command, args []string, err error) error {
+	if oneDash := RefuseOneDash(c, args); oneDash != nil {
+		return oneDash
+	}
+	e := &Error{Msg: err.Error(), Hint: "see " + c.CommandPath() + " --help"}
+	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok {
+		e.Hint = cmp.Or(flagHint(c, all, args, unknown.GetSpecifiedName()), e.Hint)
 	}
 	return e
 }
 
-// refuseOneDash returns the error for a long flag with one dash that was parsed as letters. -once-per becomes
+// RefuseOneDash returns the error for a long flag with one dash that was parsed as letters. -once-per becomes
 // "-o -n -c e-per", and -backend becomes "-b ackend".
-func refuseOneDash(c *cobra.Command, args []string) error {
-	if c.DisableFlagParsing || withOneDash(c, args) == "" {
+func RefuseOneDash(c *cobra.Command, args []string) error {
+	name := withOneDash(c, args)
+	if c.DisableFlagParsing || name == "" {
 		return nil
 	}
-	return c.FlagErrorFunc()(c, errors.New("a long flag needs two dashes"))
+	return &Error{Msg: "unknown flag: -" + name, Hint: "write two dashes: --" + name}
 }
 
 // withOneDash returns the first long flag of c that was written like -no-wait, or "". It ignores the values of flags, and the
@@ -140,7 +141,7 @@ func withOneDash(c *cobra.Command, args []string) string {
 }
 
 // valueFollows reports whether the next argument is the value of a flag. word is that flag without its first dash.
-func valueFollows(flags flagSet, word string) bool {
+func valueFollows(flags *pflag.FlagSet, word string) bool {
 	takesValue := func(f *pflag.Flag) bool { return f != nil && f.NoOptDefVal == "" }
 	if name, long := strings.CutPrefix(word, "-"); long {
 		return takesValue(flags.Lookup(name))
@@ -154,7 +155,7 @@ func valueFollows(flags flagSet, word string) bool {
 }
 
 // flagHint returns what to write in place of a flag that c lacks, or "". name may be a single letter.
-func flagHint(c *cobra.Command, args []string, name string) string {
+func flagHint(c *cobra.Command, all []*cobra.Command, args []string, name string) string {
 	for _, m := range missingFlags {
 		if m.subcommand == c.Name() && slices.Contains(strings.Fields(m.flags), name) {
 			return m.hint
@@ -171,10 +172,9 @@ func flagHint(c *cobra.Command, args []string, name string) string {
 		return "did you mean: --" + strings.Join(near, ", --")
 	}
 	var others []string
-	all := subcommands(newApp(nil, nil, nil))
-	for _, sub := range slices.Sorted(maps.Keys(all)) {
-		if f := all[sub]().Flags().Lookup(name); f != nil && !f.Hidden {
-			others = append(others, "dlock "+sub)
+	for _, sub := range all {
+		if f := sub.Flags().Lookup(name); f != nil && !f.Hidden {
+			others = append(others, "dlock "+sub.Name())
 		}
 	}
 	if len(others) > 0 {

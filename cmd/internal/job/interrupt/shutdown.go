@@ -1,0 +1,75 @@
+package interrupt
+
+import (
+	"context"
+	"errors"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
+
+	"github.com/dlock/dlock/internal/patience"
+)
+
+const (
+	// sameRequest is the time within which further signals belong to the first. timeout(1) signals dlock, and then its group.
+	sameRequest = time.Second
+	// lastTry is what held.Lock.Release still needs after the end of its context.
+	lastTry = 500 * time.Millisecond
+)
+
+// Shutdown remembers whether dlock was asked to end during a job. The runner takes the same signals for the command.
+type Shutdown chan os.Signal
+
+// WatchShutdown begins to watch for SIGTERM and SIGINT.
+func WatchShutdown() Shutdown {
+	s := make(Shutdown, 1)
+	s.watch(syscall.SIGTERM, syscall.SIGINT)
+	return s
+}
+
+// JobEnded adds the signals that may have meant something else to the job, such as a reload.
+func (s Shutdown) JobEnded() { s.watch(syscall.SIGHUP, syscall.SIGQUIT) }
+
+func (s Shutdown) watch(signals ...os.Signal) {
+	for _, sig := range signals {
+		if !signal.Ignored(sig) {
+			signal.Notify(s, sig)
+		}
+	}
+}
+
+// Note adds a signal that may have come before WatchShutdown.
+func (s Shutdown) Note(sig os.Signal) {
+	select {
+	case s <- sig:
+	default:
+	}
+}
+
+// Context returns the context for recording and releasing. They get patience.AfterSignal from now or from the signal,
+// whichever is later. Another signal during that time ends them.
+func (s Shutdown) Context() (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancelCause(context.Background())
+	go func() {
+		var first time.Time
+		var over <-chan time.Time
+		for ctx.Err() == nil {
+			select {
+			case <-s:
+				if over == nil {
+					first = time.Now()
+					over = time.After(patience.AfterSignal - lastTry)
+				} else if time.Since(first) >= sameRequest {
+					cancel(errShutdown)
+				}
+			case <-over:
+				cancel(errShutdown)
+			case <-ctx.Done():
+			}
+		}
+	}()
+	return ctx, func() { cancel(nil) }
+}
+
+var errShutdown = errors.New("the lock service has not answered, and dlock was asked to end")

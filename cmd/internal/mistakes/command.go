@@ -1,0 +1,118 @@
+package mistakes
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/dlock/dlock/backend/services"
+	"github.com/dlock/dlock/cmd/internal/ui"
+	"github.com/dlock/dlock/internal/text"
+	"github.com/dlock/dlock/runner"
+)
+
+// shellWords are built into shells, so PATH has no such program.
+const shellWords = "cd source . export unset set eval exec exit alias umask ulimit command type read if for while until case ! ( {"
+
+// ShellCommandHint is the remedy for a -c before the lock name.
+const ShellCommandHint = "write -c after the lock name: dlock run NAME -c 'SHELL COMMAND'"
+
+// Run has the arguments of dlock run.
+type Run struct {
+	Name      string
+	Named     bool // "--" shows that Name is not the command
+	AfterDash bool // Name follows "--", where the command is expected
+	Command   []string
+}
+
+// WarnMissingName warns of "dlock run -- nice ./job", which runs ./job under the lock "nice".
+func (r Run) WarnMissingName(u *ui.Printer) {
+	if !r.AfterDash || r.Named {
+		return
+	}
+	if IsProgram(r.Name) {
+		u.Warn(r.Name, "%q is a program, but was taken as the lock name, and the command is %q", r.Name, r.Command[0])
+		u.FollowUp("write the lock name before the --: dlock run NAME -- COMMAND")
+	}
+}
+
+// NotFound turns "command not found" into advice for frequent mistakes: a missing lock name or --backend, flags
+// after the name, and a shell command without -c.
+func (r Run) NotFound(err error) error {
+	const (
+		form     = "usage: dlock run [flags] NAME -- COMMAND"
+		useShell = "to run a shell command, use -c: dlock run NAME -c 'SHELL COMMAND'"
+	)
+	start, ok := errors.AsType[*runner.StartError](err)
+	if !ok {
+		return err
+	}
+	e, command := &Error{Code: start.Code, Msg: err.Error(), Hint: StartHint(start)}, r.Command[0]
+	variable, _, assigns := strings.Cut(command, "=")
+	switch nameIsProgram := !r.Named && IsProgram(r.Name); {
+	case !r.Named && services.Find(r.Name) != nil:
+		e.Lock = SchemeOnly(r.Name)
+		e.Msg, e.Hint = "command not found, since this URL was taken as the lock name", backendHint
+	case command == "":
+		e.Msg = `"": command not found`
+	case command == "-c":
+		e.Hint = "leave out the -- before -c: dlock run NAME -c 'SHELL COMMAND'"
+	case hasTypographicDash(command) || hasTypographicDash(r.Name):
+		e.Hint = dashHint
+	case nameIsProgram && strings.Contains(r.Name, "/"):
+		e.Hint = "the lock name comes first: dlock run NAME -- " + text.ShellQuote(r.Name) + " [ARG…]"
+	case strings.HasPrefix(command, "-"):
+		e.Hint = fmt.Sprintf("write the flags of dlock before the lock name %q; %s", r.Name, form)
+		if nameIsProgram {
+			e.Hint = fmt.Sprintf("write the flags of dlock before the lock name %q, or is the name missing? %s", r.Name, form)
+		}
+	case assigns && !strings.ContainsAny(variable, "/ \t\n"):
+		e.Msg, e.Hint = fmt.Sprintf("%q: command not found", variable+"=…"), useShell // the value may be a password
+	case strings.ContainsAny(command, " \t\n") && e.Hint == "":
+		e.Msg, e.Hint = fmt.Sprintf("%q: command not found", strings.Fields(command + " …")[0]+" …"), useShell // and so may the rest
+	case slices.Contains(strings.Fields(shellWords), command):
+		e.Hint = useShell
+	case e.Hint != "":
+	case nameIsProgram:
+		e.Hint = fmt.Sprintf("%q was taken as the lock name; is that missing? %s", r.Name, form)
+	case !r.Named && slices.Index(r.Command, "--") == 1:
+		e.Hint = fmt.Sprintf("only one word may stand between the flags and the --, and %q was taken as the lock name; %s", r.Name, form)
+	case r.Named && start.Code == 127 && !strings.Contains(command, "/"):
+		e.Hint = "write the full path, since no directory in PATH contains this program"
+	}
+	return e
+}
+
+// StartHint returns the remedy for a file that exists, but did not start as a command.
+func StartHint(start *runner.StartError) string {
+	path, inPath := start.Name, !strings.Contains(start.Name, "/")
+	if found, err := runner.Find(path); err == nil {
+		path, inPath = found, false
+	}
+	switch info, err := os.Stat(path); {
+	case err != nil || !info.Mode().IsRegular():
+	case inPath:
+		return "PATH does not include the current directory, so write: " + text.ShellQuote("./"+path)
+	case info.Mode()&0o111 == 0:
+		return "make it executable: chmod +x " + text.ShellQuote(path)
+	case hasWindowsLineEnds(path):
+		return `the file has Windows line endings. Remove them: perl -pi -e 's/\r$//' ` + text.ShellQuote(path)
+	}
+	return ""
+}
+
+// hasWindowsLineEnds reports whether a script's line with "#!" ends with a carriage return.
+func hasWindowsLineEnds(path string) bool {
+	f, err := os.Open(path)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	head, _ := io.ReadAll(io.LimitReader(f, 256))
+	line, _, _ := bytes.Cut(head, []byte("\n"))
+	return bytes.HasPrefix(line, []byte("#!")) && bytes.HasSuffix(line, []byte("\r"))
+}

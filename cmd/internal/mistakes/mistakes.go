@@ -1,0 +1,57 @@
+// Package mistakes recognises frequent mistakes in a command line, and says what to type instead.
+package mistakes
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"github.com/dlock/dlock/internal/text"
+)
+
+// Error is a command line that dlock refuses, with its remedy.
+type Error struct {
+	Code int // the exit code, or 0 for a usage error
+	Lock string
+	Msg  string
+	Hint string
+}
+
+// Error returns the message.
+func (e *Error) Error() string { return e.Msg }
+
+// Suggest returns a dlock command that the user may type next, for the same lock service.
+func Suggest(flags *pflag.FlagSet, subcommand string, args ...string) string {
+	words := "dlock " + subcommand + repeatedFlags(flags)
+	if slices.ContainsFunc(args, func(arg string) bool { return strings.HasPrefix(arg, "-") }) {
+		words += " --"
+	}
+	for _, arg := range args {
+		words += " " + text.ShellQuote(arg)
+	}
+	return words
+}
+
+// repeatedFlags returns the flags that select the locks, each after a blank, for hints that suggest
+// a command. It hides URLs that may contain a password.
+func repeatedFlags(flags *pflag.FlagSet) string {
+	var words strings.Builder
+	for _, name := range []string{"backend", "backend-file", "namespace"} {
+		f := flags.Lookup(name)
+		if f == nil || !f.Changed {
+			continue
+		}
+		values := []string{f.Value.String()}
+		if list, ok := f.Value.(pflag.SliceValue); ok { // dlock bench accepts several backends
+			values = list.GetSlice()
+		}
+		value := values[0]
+		isURL := name == "backend" || name == "backend-file" && strings.Contains(value, ":")
+		if len(values) > 1 || isURL && strings.ContainsAny(value, "@?=") {
+			value = "URL"
+		}
+		words.WriteString(" --" + name + " " + text.ShellQuote(value))
+	}
+	return words.String()
+}

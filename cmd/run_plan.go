@@ -1,0 +1,48 @@
+package cmd
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/cmd/internal/ui"
+	"github.com/dlock/dlock/internal/locks"
+	"github.com/dlock/dlock/internal/locks/owner"
+)
+
+// plan describes the locks of dlock run.
+func (o *runOptions) plan(s settings, limits backend.Limits) (locks.Plan, error) {
+	if o.token.value != "" {
+		ttl, err := s.changedTTL(o.ttl, o.grace, limits)
+		req := backend.Request{Name: o.name, Grace: time.Duration(o.grace)}
+		return locks.Plan{Requests: []backend.Request{req}, Token: o.token.value, Step: locks.Step{TTL: ttl}}, err
+	}
+	p, err := o.jobOptions.plan(s, limits, owner.Self(backend.Run, o.command, o.reason))
+	add := func(names []string, kind backend.Kind) {
+		for _, name := range names {
+			req := p.Requests[0]
+			req.Name = name
+			req.Mode = backend.Mode{Kind: kind}
+			p.Requests = append(p.Requests, req)
+		}
+	}
+	add(o.also, backend.Exclusive)
+	add(o.alsoShared, backend.Shared)
+	p.Reentrant = o.reentrant
+	p.Command = o.command
+	p.Schedule = o.oncePer.options
+	p.MinHold = time.Duration(o.minHold)
+	p.Pool = o.pool
+	return p, cmp.Or(o.checkLocks(limits), err)
+}
+
+// withStepWarnings returns a step that warns if the service does not learn of its start or its end.
+func withStepWarnings(step locks.Step, u *ui.Printer, name string) locks.Step {
+	step.Unlisted = func(why error) {
+		u.Warn(name, "dlock release will not wait for this step, since it cannot be stored: %v", why)
+	}
+	step.StillListed = func(why error) {
+		u.Warn(name, "the end of this step could not be recorded, so it counts as running until dlock release: %v", why)
+	}
+	return step
+}
