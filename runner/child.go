@@ -4,7 +4,9 @@ import (
 	"maps"
 	"os"
 	"os/signal"
+	"path"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -29,9 +31,10 @@ type child struct {
 	reportAt   boottime.Instant // when to report them next
 	reports    int              // how often they were reported
 
-	commandAsked bool                 // the command alone has received the stop signal, see Mixed
-	termSent     [everything + 1]bool // which scopes were asked to end already
-	noNested     bool                 // there was no nested dlock run at that time
+	commandAsked  bool                 // the command alone has received the stop signal, see Mixed
+	shellReported bool                 // see OnlyShell
+	termSent      [everything + 1]bool // which scopes were asked to end already
+	noNested      bool                 // there was no nested dlock run at that time
 }
 
 // start starts the command. Everything that is needed to stop the command exists before.
@@ -151,9 +154,28 @@ func (c *child) pause() time.Duration {
 
 // sendCommand sends a signal to the command alone, which must not have exited.
 func (c *child) sendCommand(sig syscall.Signal) {
+	if c.stop.terminated && !c.shellReported {
+		c.shellReported = c.reportOn(c.behindShell(), Event{Kind: OnlyShell})
+	}
 	if deliver(sig, ownChild(c.pid)) == unix.EPERM {
 		c.reportRefused([]proc.Process{{PID: c.pid}})
 	}
+}
+
+// behindShell returns the children of a command "sh -c LINE" that passes no signal on: LINE has no trap, and no exec has
+// replaced the shell.
+func (c *child) behindShell() (children []proc.Process) {
+	args := c.spec.Args
+	isShell := len(args) > 2 && slices.Contains([]string{"sh", "bash"}, path.Base(args[0])) && args[1] == "-c"
+	if !isShell || hasWord(args[2], "trap") || !slices.Contains(proc.Arguments(c.pid), args[2]) {
+		return nil
+	}
+	list, _ := c.descendants(nil)
+	return slices.DeleteFunc(list, func(p proc.Process) bool { return p.PPID != c.pid })
+}
+
+func hasWord(line, word string) bool {
+	return slices.Contains(strings.Fields(strings.ReplaceAll(line, ";", " ")), word)
 }
 
 // sendTerm asks each process once. A nested dlock run passes the signal on to its own command.

@@ -13,7 +13,7 @@ type Event struct {
 	Kind      EventKind
 	Signal    syscall.Signal // Stopping, Killing: the signal that dlock received; 0 for MaxRun
 	Grace     time.Duration  // Stopping, StoppingBackground: the time until SIGKILL. Killed: the time since the stop signal, or 0
-	Processes []Named        // the processes concerned, where there are any
+	Processes []Named        // the processes concerned, where there are any. Stopping: those that an ended command has left
 	Err       error          // Unguarded, GuardFailing
 }
 
@@ -31,6 +31,7 @@ const (
 	Killed                                // SIGKILL was sent, because the grace period or the lease is over
 	LeavingDaemons                        // the job is over, but daemons that it has started continue
 	GuardFailing                          // the guard process keeps dying, or still cannot be replaced; reported once
+	OnlyShell                             // in the mode Mixed, a request to end went to "sh -c" and not to its children; reported once
 )
 
 // Named is a process with the name of its program.

@@ -68,9 +68,18 @@ func (l *loop) lookAtClock() {
 	case reached(now, l.maxAt):
 		l.maxAt = 0
 		l.stopAll(MaxRun, now.Add(l.spec.Grace))
-		l.report(Event{Kind: Stopping, Grace: l.spec.Grace})
+		l.reportMaxRun()
 		l.terminate(everything, l.stop.killAt)
 	}
+}
+
+// reportMaxRun reports the end of MaxRun. If only background processes were left, it names them.
+func (l *loop) reportMaxRun() {
+	e := Event{Kind: Stopping, Grace: l.spec.Grace}
+	if c, isChild := l.job.(*child); isChild && l.reportOn(c.background, e) {
+		return
+	}
+	l.report(e)
 }
 
 // stopAll schedules SIGKILL for all processes. It remembers the first cause that came before SIGKILL.
