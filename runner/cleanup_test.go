@@ -61,6 +61,7 @@ func (r *run) wantNoCleanup(guard proc.Process) {
 }
 
 func TestCleanupFollowsTheLastProcess(t *testing.T) {
+	needsLinux(t, "a cleanup process")
 	r := newRun(t, "-cleanup", "sh", "-c", "(setsid sleep 301 &); "+tree)
 	r.begin()
 	r.has(append([]string{"sleep 301"}, treeParts...)...)
@@ -72,6 +73,7 @@ func TestCleanupFollowsTheLastProcess(t *testing.T) {
 }
 
 func TestCleanupAfterADeathDuringTheRelease(t *testing.T) {
+	needsLinux(t, "a cleanup process")
 	r := newRun(t, "-cleanup -hang", "true")
 	r.begin()
 	r.await("the result", func(rec record) bool { return rec.Result != nil })
@@ -81,6 +83,7 @@ func TestCleanupAfterADeathDuringTheRelease(t *testing.T) {
 
 // Only the guard of a nested run that was killed knows the tag of its command.
 func TestCleanupFollowsTheGuardOfANestedRun(t *testing.T) {
+	needsLinux(t, "a cleanup process")
 	t.Run("its first guard", func(t *testing.T) { killOuterAndNestedRun(t, "") })
 	t.Run("a guard that was replaced before the start", func(t *testing.T) { killOuterAndNestedRun(t, "-kill-guard") })
 }
@@ -115,6 +118,7 @@ func killOuterAndNestedRun(t *testing.T, nestedFlags string) {
 }
 
 func TestNoCleanupAfterANormalEnd(t *testing.T) {
+	needsLinux(t, "a cleanup process")
 	r := newRun(t, "-cleanup", "sleep", "300")
 	r.begin()
 	guard := r.awaitGuard(0)
@@ -124,6 +128,7 @@ func TestNoCleanupAfterANormalEnd(t *testing.T) {
 }
 
 func TestNoCleanupWithoutTheTag(t *testing.T) {
+	needsLinux(t, "a cleanup process")
 	limit := []string{"prlimit", "--locks=100"}
 	for name, prepare := range map[string]func(*testing.T) *run{
 		"the job drops it": func(t *testing.T) *run { return newRun(t, "-cleanup", append(limit, "sleep", "300")...) },
@@ -148,6 +153,7 @@ func TestNoCleanupWithoutTheTag(t *testing.T) {
 
 // "su - USER -c" starts a session with neither the tag nor the mark. kill -9 of a shell's job ends su together with the run.
 func TestSessionOfAParentThatDiedWithTheRun(t *testing.T) {
+	needsLinux(t, "a cleanup process")
 	worker := unique("sleep 301")
 	r := newRun(t, "-cleanup", "sh", "-c", `prlimit --locks=100 env -i setsid sh -c "`+worker+`; :"; :`)
 	parent := r.begin()
@@ -171,6 +177,7 @@ func TestSessionOfAParentThatDiedWithTheRun(t *testing.T) {
 }
 
 func TestNoCleanupAfterARefusedSignal(t *testing.T) {
+	needsLinux(t, "a cleanup process")
 	integration.NeedsRoot(t)
 	foreign := unique("sleep 303")
 	r := newRun(t, "-cleanup", "sh", "-c", "setpriv --reuid=65534 --clear-groups "+foreign+"; true")
@@ -186,6 +193,7 @@ func TestNoCleanupAfterARefusedSignal(t *testing.T) {
 }
 
 func TestGuardKeepsThousandsOfFiles(t *testing.T) {
+	needsLinux(t, "a cleanup process")
 	r := newRun(t, "-cleanup -more-locks 2000", "sh", "-c", tree)
 	r.begin()
 	r.has(treeParts...)

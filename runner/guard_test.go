@@ -88,6 +88,7 @@ func TestGuardKeepsTheDeadlineOfAStop(t *testing.T) {
 
 // On an overloaded machine, the guard process of root runs before all others.
 func TestGuardRunsFirst(t *testing.T) {
+	needsLinux(t, "autogroups")
 	r := newRun(t, "", "sleep", "300")
 	r.begin()
 	guard := r.awaitGuard(0)

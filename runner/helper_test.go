@@ -247,3 +247,11 @@ func (r *run) output() string {
 }
 
 func procDir(pid int) string { return "/proc/" + strconv.Itoa(pid) }
+
+// needsLinux skips a test under the build tag portable.
+func needsLinux(t *testing.T, what string) {
+	t.Helper()
+	if !proc.Subreapers {
+		t.Skip("only the code for Linux has " + what)
+	}
+}

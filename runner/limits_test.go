@@ -77,6 +77,7 @@ func TestGuardIsReplacedAfterTheLimit(t *testing.T) {
 
 // The kernel kills the largest process first when memory runs out.
 func TestGuardIsSmall(t *testing.T) {
+	needsLinux(t, "a protection from the OOM killer")
 	r := newRun(t, "", "sleep", "300")
 	r.begin()
 	guard := r.awaitGuard(0)

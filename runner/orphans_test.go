@@ -20,6 +20,7 @@ const untagged = "prlimit --locks=unlimited "
 
 // The command kills dlock at once, so dlock cannot have told the guard of these orphans.
 func TestKilledRunLeavesNoOrphan(t *testing.T) {
+	needsLinux(t, "tags")
 	eachUser(t, func(t *testing.T, prepare func(*run)) {
 		for _, start := range []string{"env -i timeout 100 ", "env -i setsid ", untagged + "setsid "} {
 			job := worker(t)
@@ -36,6 +37,7 @@ func TestKilledRunLeavesNoOrphan(t *testing.T) {
 }
 
 func TestGuardIsToldOfOrphansWithoutTagAndMark(t *testing.T) {
+	needsLinux(t, "a subreaper")
 	job := worker(t)
 	r := newRun(t, "", "sh", "-c", untagged+"env -i timeout 100 "+job+" &")
 	r.begin()

@@ -13,6 +13,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/dlock/dlock/internal/proc"
 )
 
 // writeScript writes an executable file.
@@ -163,6 +165,9 @@ func TestDieEndsTheProcessByTheSignal(t *testing.T) {
 		r.Args = []string{r.Path, "die", unix.SignalName(sig)}
 		_ = r.Run()
 		status := r.ProcessState.Sys().(syscall.WaitStatus)
+		if sig == unix.SIGQUIT && !proc.Subreapers && status.ExitStatus() == 131 {
+			continue // see defaultAction for other systems
+		}
 		if !status.Signaled() || status.Signal() != sig || status.CoreDump() {
 			t.Errorf("%v: %v", sig, r.ProcessState)
 		}

@@ -25,6 +25,9 @@ func TestConformance(t *testing.T) {
 			Dial: func(namespace string) backend.Backend { return New(Options{Dir: dir, Namespace: namespace}) },
 			InLine: func(name string, n int) {
 				if readKernelLocks() == nil {
+					if n > 1 {
+						t.Skip("waiters have no order on this system")
+					}
 					return
 				}
 				queue := filepath.Join(dir, baseName("", name)+stateSuffix, queueName)
