@@ -9,6 +9,7 @@
 # make test-kubernetes  the tests with a Kubernetes API server; needs micromamba
 # make test-upgrade     today's dlock beside every release, on all services or BACKEND; needs the git history and micromamba
 # make test-versions    the conformance suite on all servers of tools/servers.txt, or on SERVERS; needs micromamba
+# make test-systemd     the units of docs/systemd.md under real systemd, on an emulated host; needs root once
 # make full             also the tests that need many other programs, with the race detector and long repetitions
 # make torture          no overlap and no needless stop under faults, for DURATION, over all services or BACKEND, from SEED
 # make faults           kills FAULTS dlocks, and lets the server hang as often, for PARALLEL services at a time
@@ -39,7 +40,7 @@ export DLOCK_INTEGRATION = 1
 export GOFLAGS := -trimpath $(GOFLAGS)
 
 .PHONY: build package snapshot release lint vulnerabilities
-.PHONY: check test programs tests-installed tests-built tests-built-heavy test-kubernetes test-upgrade test-versions record-release
+.PHONY: check test programs tests-installed tests-built tests-built-heavy test-kubernetes test-upgrade test-versions test-systemd record-release
 .PHONY: full full-light full-heavy full-race full-race-heavy full-long full-searches
 .PHONY: torture torture-exclusion torture-survival faults long-run fuzz speed speed-queue speed-inspect speed-outage
 
@@ -130,6 +131,11 @@ record-release:
 test-versions:
 	./tools/install-deps test
 	./tools/test-versions $(SERVERS)
+
+test-systemd:
+	./tools/install-deps test-systemd
+	GOOS=linux GOARCH=amd64 go build -ldflags='-s -w' -o dist/guest/dlock .
+	cd testscripts/systemd && ./guest ../../dist/guest/dlock checks.sh helpers.sh ../../docs/systemd.md
 
 FULLFLAGS = -vet=off -tags full -count=1 -timeout 120m
 RACE = CGO_ENABLED=1 DLOCK_FULL=1 go test $(FULLFLAGS) -parallel 4 -race -skip '$(SEARCHES)'

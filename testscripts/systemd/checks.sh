@@ -1,0 +1,216 @@
+# Runs the units of docs/systemd.md under real systemd. "make test-systemd" starts this script inside a guest.
+. /mnt/helpers.sh || exit
+
+units_are_valid() {
+	mkdir -m 777 /jobs
+	mkdir /etc/dlock
+	start_redis
+	for unit in nightly.service nightly.timer scheduler.service; do from_manual $unit; done
+	exits 0 systemd-analyze verify --man=no nightly.timer nightly.service scheduler.service
+	not said 'nightly\|scheduler'
+	systemctl enable --now nightly.timer
+	is nightly.timer SubState waiting
+	# This job runs until the reboot. Cron's jobs get SIGTERM only when the network is gone.
+	echo "* * * * * dlock run -b '$redis/1?outage=2m' --no-wait --quiet --once-per day cron -- sleep 8000" | crontab -
+}
+
+timer_job_runs_once() {
+	echo 'echo backup | tee -a /jobs/log' | program backup
+	systemctl start nightly
+	systemctl start nightly
+	logged backup
+	await in_journal nightly backup
+}
+
+stop_leaves_time_to_clean_up() {
+	program backup <<-'END'
+		trap 'trap "" TERM; sleep 8; echo cleaned >>/jobs/log; exit 143' TERM
+		echo backup >>/jobs/log
+		sleep 7000 & wait
+	END
+	systemctl start --no-block nightly
+	await logged backup
+	systemctl stop nightly
+	logged cleaned
+	is nightly ActiveState inactive
+	is_free nightly
+}
+
+program_stops_its_own_workers() {
+	program work <<-'END'
+		trap 'sleep 2; pkill -fx "sleep 7000" && echo orderly >>/jobs/log; exit 143' TERM
+		sleep 7000 &
+		echo work >>/jobs/log
+		wait
+	END
+	systemctl start scheduler
+	await logged work
+	systemctl stop scheduler
+	logged orderly
+	is scheduler ActiveState inactive
+	is_free scheduler
+}
+
+killed_dlock_frees_the_lock() {
+	endless backup
+	systemctl start --no-block nightly
+	await logged backup
+	systemctl kill --kill-whom=main --signal=KILL nightly
+	await is_free nightly
+	job_is_gone
+}
+
+killed_dlock_is_replaced() {
+	endless work
+	systemctl start scheduler
+	await logged work
+	systemctl kill --kill-whom=main --signal=KILL scheduler
+	await logged work 2
+}
+
+# PAM moves this job out of the unit, so only the guard can kill it.
+killed_dlock_ends_a_job_under_su() {
+	id person || useradd --create-home person
+	echo 'trap "" HUP TERM; echo $$ >/jobs/pid; exec sleep 7000' | program stubborn
+	echo '[ -e /jobs/pid ] || su - person -c stubborn' | program "$2"
+	systemctl start --no-block "$1"
+	await test -s /jobs/pid
+	not grep "$1" "/proc/$(cat /jobs/pid)/cgroup"
+	systemctl kill --kill-whom=main --signal=KILL "$1"
+	await job_is_gone
+}
+
+# The program follows sd_watchdog_enabled(3), and runs for longer than WatchdogSec.
+program_feeds_the_watchdog() {
+	program work <<-'END'
+		echo work >>/jobs/log
+		systemd-notify --ready
+		(sleep $((WATCHDOG_USEC / 1000000 + 5)); echo survived >>/jobs/log) &
+		while sleep 3; do [ "${WATCHDOG_PID:-$$}" != $$ ] || systemd-notify WATCHDOG=1; done
+	END
+	from_manual scheduler.service.d/notify.conf
+	timeout 100 systemctl start scheduler
+	await logged survived
+	logged work
+}
+
+private_default_is_refused() {
+	rm /etc/dlock/backend
+	exits 69 in_unit "$@" dlock run job -- true
+	said 'only this systemd service .* --backend'
+}
+
+dynamic_user_shares_a_directory() {
+	groupadd jobs
+	install -d -g jobs -m 2770 /srv/locks
+	use file:///srv/locks
+	echo true | program backup
+	from_manual nightly.service.d/user.conf
+	systemctl start nightly
+	dlock run --once-per day nightly -- false
+	useradd --groups jobs member
+	in_unit -p User=member dlock run nightly -- true
+}
+
+protect_system_gets_a_remedy() {
+	rm /etc/dlock/backend
+	exits 69 in_unit -p ProtectSystem=strict dlock run job -- true
+	said 'create the directory.* ReadWritePaths=/var/lib/dlock'
+	mkdir /var/lib/dlock
+	in_unit -p ProtectSystem=strict -p ReadWritePaths=/var/lib/dlock -p PrivateTmp=yes -p ProtectHome=yes \
+		-p ProtectProc=invisible -p SystemCallFilter=@system-service -p SystemCallFilter=~@resources dlock run job -- true
+	exits 69 in_unit -p ProtectSystem=strict dlock run job -- true
+	said 'ReadWritePaths=/var/lib/dlock'
+}
+
+proc_subset_gets_a_remedy() {
+	exits 69 in_unit -p ProcSubset=pid dlock run -b $files job -- true
+	said 'ProcSubset=all'
+}
+
+# DynamicUser implies ProtectSystem=strict and PrivateTmp.
+hardened_unit_keeps_its_guard() {
+	program watch-guard <<-'END'
+		trap '' TERM
+		guard=$(pgrep -P $PPID -fx lock-guard) && sleep 2 && kill -0 "$guard" && echo 'same guard'
+		kill $PPID
+		setsid sleep 7000
+	END
+	exits 137 in_unit -p DynamicUser=yes -p ProtectHome=yes -p ProcSubset=pid -p ProtectProc=invisible \
+		-p SystemCallFilter=@system-service -p SystemCallFilter=~@resources dlock run --grace 1s job -- watch-guard
+	said 'same guard'
+	is_free job
+}
+
+jobs_run_before_the_reboot() {
+	endless backup
+	echo 'systemd-notify --ready; while sleep 3; do systemd-notify WATCHDOG=1; done' | program work
+	from_manual scheduler.service.d/notify.conf
+	dlock acquire --ttl 10h --token-file other-host scheduler
+	systemctl enable --now --no-block scheduler
+	systemctl start --no-block nightly
+	await logged backup
+	await pgrep -fx 'sleep 8000'
+	crontab -r
+}
+
+# systemd waits 90 seconds for a process that does not end.
+shutdown_did_not_hang() { [ "$SHUTDOWN" -lt 90 ]; }
+
+stopped_job_is_reported() {
+	systemctl start network-online.target
+	exits 1 dlock inspect --check nightly
+	said 'failed'
+	not said 'crashed'
+	timeout 100 systemctl start nightly
+	logged backup
+}
+
+# This script runs only after multi-user.target, so the standby has not blocked the boot.
+standby_takes_over_after_the_boot() {
+	await is scheduler ActiveState activating
+	dlock release --token-file other-host scheduler
+	await is scheduler ActiveState active
+}
+
+lock_is_used_for_the_first_time() { dlock run -b $files --once-per day first -- true; }
+
+power_cut_leaves_no_alarm() {
+	dlock inspect -b $files --check
+	dlock run -b $files --once-per day first -- false
+}
+
+case $BOOT in
+1)
+	check units_are_valid
+	fresh timer_job_runs_once
+	fresh stop_leaves_time_to_clean_up
+	fresh program_stops_its_own_workers
+	fresh killed_dlock_frees_the_lock
+	fresh killed_dlock_is_replaced
+	fresh killed_dlock_ends_a_job_under_su nightly backup
+	fresh killed_dlock_ends_a_job_under_su scheduler work
+	fresh program_feeds_the_watchdog
+	fresh private_default_is_refused -p DynamicUser=yes
+	fresh private_default_is_refused -p User=www-data -p PrivateTmp=yes
+	fresh private_default_is_refused -p User=www-data -p DynamicUser=yes
+	fresh dynamic_user_shares_a_directory
+	fresh protect_system_gets_a_remedy
+	fresh proc_subset_gets_a_remedy
+	fresh hardened_unit_keeps_its_guard
+	fresh jobs_run_before_the_reboot
+	reboot
+	;;
+2)
+	check shutdown_did_not_hang
+	check stopped_job_is_reported
+	check standby_takes_over_after_the_boot
+	check lock_is_used_for_the_first_time
+	powercut
+	;;
+3)
+	check power_cut_leaves_no_alarm
+	[ ! -e /mnt/failures ] || { cat /mnt/failures; exit 1; }
+	echo PASS
+	;;
+esac
