@@ -20,6 +20,7 @@ import (
 	"github.com/dlock/dlock/cmd/internal/show/terminal"
 	"github.com/dlock/dlock/cmd/internal/ui"
 	"github.com/dlock/dlock/internal/locks/target"
+	buildversion "github.com/dlock/dlock/internal/version"
 )
 
 // app is shared by all subcommands.
@@ -182,7 +183,7 @@ func (a *app) loadSettings(flags flagSet) error {
 	return a.settings.configure(a.ui)
 }
 
-// release is the version, set by the linker in a release build.
+// release is the version, which make and goreleaser pass to the linker.
 var release = ""
 
 // version names this build.
@@ -190,10 +191,7 @@ func version() string {
 	if release != "" {
 		return release
 	}
-	if info, ok := debug.ReadBuildInfo(); ok && info.Main.Version != "" && info.Main.Version != "(devel)" {
-		return strings.TrimPrefix(info.Main.Version, "v") // releases have no v
-	}
-	return "devel"
+	return buildversion.OfBuild()
 }
 
 func newVersionCmd(a *app) *cobra.Command {
