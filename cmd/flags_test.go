@@ -19,6 +19,7 @@ import (
 	"github.com/dlock/dlock/backend/services"
 	"github.com/dlock/dlock/cmd/internal/mistakes"
 	"github.com/dlock/dlock/internal/locks/schedule"
+	"github.com/dlock/dlock/internal/locks/target"
 )
 
 // withoutVariables removes the variables of the developer who runs the tests.
@@ -216,11 +217,12 @@ func backendOf(machineFile string, args []string) (address string, code int) {
 	return address, a.exitCode(root.Execute())
 }
 
+// This test does not open the default service, since that can create a directory outside of the test's own.
 func TestNoMachineFileMeansTheDefault(t *testing.T) {
 	withoutVariables(t)
-	got, code := backendOf(filepath.Join(t.TempDir(), "none"), nil)
-	if code != 0 || !strings.HasSuffix(got, "/dlock") {
-		t.Errorf("got %q, code %d", got, code)
+	s := settings{flags: newRootCmd(quietApp()).PersistentFlags(), machineFile: filepath.Join(t.TempDir(), "none")}
+	if got, err := s.target(); err != nil || got != (target.Target{}) {
+		t.Errorf("got %+v and error %v", got, err)
 	}
 }
 

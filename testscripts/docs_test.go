@@ -18,6 +18,7 @@ import (
 	"github.com/dlock/dlock/backend/backendtest/mysqltest"
 	"github.com/dlock/dlock/backend/backendtest/redistest"
 	"github.com/dlock/dlock/backend/backendtest/zktest"
+	"github.com/dlock/dlock/internal/integration"
 )
 
 const readme = "../README.md"
@@ -110,9 +111,15 @@ lines:
 	return strings.Join(kept, "")
 }
 
+// otherPrograms matches the programs that pages run and that a system may lack.
+var otherPrograms = regexp.MustCompile(`\b(redis-server|redis-cli|python3)\b`)
+
 // withServices replaces the servers, directories and tokens that a page names with real ones.
 func withServices(t *testing.T, dir, text string) string {
 	t.Helper()
+	if program := otherPrograms.FindString(text); program != "" {
+		integration.Needs(t, program)
+	}
 	for _, s := range []struct {
 		named string
 		start func() string
@@ -127,6 +134,8 @@ func withServices(t *testing.T, dir, text string) string {
 		{"./dlock run", func() string { return "dlock run" }},
 		{"go install .", func() string { return "GOBIN=$PWD go install -C " + sourceDir(t) + " . && ./dlock version" }},
 		{"7379", func() string { return strconv.Itoa(daemon.FreePort(t)) }},
+		{"/srv/locks", func() string { return dir }},
+		{"/tmp/dlock-bench", func() string { return dir }},
 		{"/var/lock", func() string { return dir }},
 		{"/var/lib/node_exporter", func() string { return dir }},
 		{"/usr/local/bin/", func() string { return "" }},

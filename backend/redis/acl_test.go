@@ -217,18 +217,18 @@ func TestWrongPasswordFailsAtOnce(t *testing.T) {
 // The same with sentinels and with a cluster, where the client library looks for the server.
 func TestRotationBehindSentinelsAndInACluster(t *testing.T) {
 	t.Parallel()
-	for what, open := range map[string]func() (Options, []*redistest.Server){
-		"sentinels": func() (Options, []*redistest.Server) {
+	for what, open := range map[string]func(*testing.T) (Options, []*redistest.Server){
+		"sentinels": func(t *testing.T) (Options, []*redistest.Server) {
 			s := redistest.Sentinels(t)
 			return Options{Addrs: s.SentinelAddrs(), Master: s.Name}, []*redistest.Server{s.Master}
 		},
-		"cluster": func() (Options, []*redistest.Server) {
+		"cluster": func(t *testing.T) (Options, []*redistest.Server) {
 			c := redistest.Cluster(t)
 			return Options{Addrs: c.Addrs(), Cluster: true}, c.Nodes
 		},
 	} {
 		t.Run(what, func(t *testing.T) {
-			o, servers := open()
+			o, servers := open(t)
 			var admins []*redis.Client
 			for _, s := range servers {
 				admins = append(admins, s.Client())

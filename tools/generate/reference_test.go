@@ -39,12 +39,15 @@ func TestReferenceIsComplete(t *testing.T) {
 	}
 }
 
+// forTests matches the paths of tests and their helpers.
+var forTests = regexp.MustCompile(`_test\.go$|test/|/testhelp/|^internal/integration/`)
+
 // inSource returns what the groups of a pattern match in the Go files below roots, without those for tests.
 func inSource(t *testing.T, pattern string, roots ...string) map[string]bool {
 	found, expression := map[string]bool{}, regexp.MustCompile(pattern)
 	for _, root := range roots {
 		err := fs.WalkDir(os.DirFS(top), root, func(path string, _ fs.DirEntry, err error) error {
-			if strings.HasSuffix(path, ".go") && !strings.HasSuffix(path, "_test.go") && !strings.Contains(path, "test/") && !strings.Contains(path, "/fullrun/") {
+			if strings.HasSuffix(path, ".go") && !forTests.MatchString(path) {
 				for _, m := range expression.FindAllStringSubmatch(readText(t, path), -1) {
 					found[strings.Join(m[1:], "")] = true
 				}

@@ -8,10 +8,13 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/dlock/dlock/internal/integration"
 )
 
 // TestServerLeavesNoSharedMemory: the kernel has a limited number of segments, and no server starts when they are used up.
 func TestServerLeavesNoSharedMemory(t *testing.T) {
+	integration.Needs(t, "PostgreSQL")
 	var mapped []byte
 	t.Run("server", func(t *testing.T) {
 		s := Start(t)

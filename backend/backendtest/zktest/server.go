@@ -109,7 +109,6 @@ var errPortTaken = errors.New("zookeeper: the port is taken")
 // launch starts the process and waits until it serves clients.
 func (s *Server) launch() error {
 	s.t.Helper()
-	integration.Needs(s.t, "ZooKeeper")
 	s.run()
 	return s.await()
 }
@@ -117,6 +116,7 @@ func (s *Server) launch() error {
 // run starts the process.
 func (s *Server) run() {
 	s.t.Helper()
+	integration.Needs(s.t, "ZooKeeper")
 	if _, err := os.Stat(jar); err != nil {
 		s.t.Fatalf("%v; to install it: %s", err, install)
 	}
