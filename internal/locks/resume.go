@@ -26,8 +26,7 @@ type TokenFile interface {
 // ErrDetachedInFile means that dlock acquire --pid has found a token that still holds a lock without a process.
 var ErrDetachedInFile = errors.New("its token still holds the lock, which --pid cannot take over")
 
-// FileInUse reports whether Take has found another script at work with the token in the file. From then on, the run takes
-// over no token. It would otherwise join that script between two of its steps.
+// FileInUse reports whether Take has found another script at work with the token in the file.
 func (a *Attempt) FileInUse() bool { return a.rival }
 
 // resume renews the lock of the token in the file. It returns no lock if the run must ask for a new one.
@@ -41,10 +40,11 @@ func (a *Attempt) resume(ctx context.Context) ([]Lock, error) {
 	if err != nil {
 		return nil, unlessLost(err)
 	}
+	tooLate := a.rival || a.queued
 	if h, err := holderIn(st, token); err == nil {
 		bothWithPID := h.Owner.Watched && req.Owner.Watched
 		switch {
-		case a.rival, bothWithPID, a.service.othersRunSteps(st, h):
+		case tooLate, bothWithPID, a.service.othersRunSteps(st, h):
 			a.rival = true
 			return nil, a.awaitEnd(ctx, h)
 		case h.Owner.Kind == backend.Detached && !req.Detached:
@@ -53,7 +53,7 @@ func (a *Attempt) resume(ctx context.Context) ([]Lock, error) {
 			return nil, fmt.Errorf("%w: the token holds the lock as %v, not as %v", backend.ErrInvalid, h.Mode, req.Mode)
 		}
 	}
-	if a.rival || !req.Detached {
+	if tooLate || !req.Detached {
 		return nil, nil
 	}
 	hold, err := a.attach(ctx, token, req.TTL) // also if st lacks the token, since this user may not see the holders

@@ -34,7 +34,10 @@ type Attempt struct {
 	asked   time.Time
 	jobs    []*schedule.Job // of each request
 	waiting *acquire.Attempt
-	rival   bool // another script uses the token file; see FileInUse
+
+	// After either of these, the run takes over no token from its file. It would join another script between two steps.
+	rival  bool // another script works with that token
+	queued bool // the run has asked for a new lock
 }
 
 // Ask notes the time at which a run asks for its locks. That time decides its period, its order among the runs with
@@ -108,6 +111,7 @@ func (a *Attempt) waitIsOver() bool {
 }
 
 func (a *Attempt) takeOnce(ctx context.Context) ([]Lock, error) {
+	a.queued = true
 	taken, err := a.waiting.Take(ctx)
 	if err != nil {
 		return nil, err
