@@ -15,6 +15,7 @@ import (
 	"github.com/dlock/dlock/cmd/internal/mistakes"
 	"github.com/dlock/dlock/cmd/internal/show/status"
 	"github.com/dlock/dlock/internal/held"
+	"github.com/dlock/dlock/internal/locks/schedule"
 	"github.com/dlock/dlock/internal/locks/target"
 	"github.com/dlock/dlock/runner"
 )
@@ -84,8 +85,8 @@ type exitError struct {
 	mild bool // not an error: --quiet hides it
 	die  syscall.Signal
 
-	urgent        bool  // a period may be missed: neither --quiet nor exit code 0 hides it
-	periodStarted *bool // for --report
+	urgent  bool              // a period may be missed: neither --quiet nor exit code 0 hides it
+	refusal *schedule.Refusal // of a periodic job whose lock was busy, if the service has told
 
 	outcome string // for --report; empty if the exit code determines it
 }

@@ -19,7 +19,7 @@ var flagGroups = []struct {
 	{"Sharing", []string{"shared", "exclusive", "slots"}},
 	{"Which locks", []string{"also", "also-shared", "path", "token", "token-file"}},
 	{"The job", []string{"max-run", "grace", "background", "reason", "report"}},
-	{"Periodic jobs", []string{"once-per", "time-zone", "aligned", "retry-failed", "skipped-exit-code", "min-hold"}},
+	{"Periodic jobs", []string{"cron", "max-late", "once-per", "time-zone", "aligned", "retry-failed", "skipped-exit-code", "min-hold"}},
 	{"The lease", []string{"ttl"}},
 	{"Common", []string{"backend", "backend-file", "quiet", "verbose", "help", "version"}},
 	{"Advanced", []string{"on-lost", "reentrant", "report-fd", "namespace", "log-format"}},

@@ -50,7 +50,7 @@ var inspectFormats = []string{formatText, formatJSON, formatPrometheus}
 const shortestInterval = 100 * time.Millisecond
 
 const inspectLong = `Show the holders of a lock, since when and why they hold it, its queue, its last
-run, and the last starts of a job with --once-per. Without a name, list all
+run, and the last starts of a periodic job. Without a name, list all
 locks. With names, show all details.
 "dlock list", "dlock ls" and "dlock status" do the same.
 
@@ -68,8 +68,9 @@ other programs use may not be listed. Ask for them by name.
 On a terminal the output is coloured, unless NO_COLOR is set.
 
 With --check, print nothing if all is well. Otherwise print a line for each job
-with --once-per that has failed, crashed or missed a whole period, for each
-problem and for each unknown name, and exit with 1.
+with --cron or --once-per that has failed, crashed or is missed, for each
+problem and for each unknown name, and exit with 1. A named lock without such a
+job is reported if its last run failed. Without names, warn if there is no job.
 
 With --quiet, print nothing. Without --check, the exit code is then 0 if all
 named locks are held, and 1 if one of them is free.

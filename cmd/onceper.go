@@ -2,6 +2,7 @@ package cmd
 
 import (
 	"fmt"
+	"strings"
 	"time"
 	_ "time/tzdata" // containers often have no time zones
 
@@ -13,6 +14,8 @@ import (
 
 // oncePerFlags are the flags of a periodic job.
 type oncePerFlags struct {
+	cron    string
+	maxLate duration // 0 for the default
 	period  string
 	zone    string
 	aligned bool
@@ -24,27 +27,44 @@ type oncePerFlags struct {
 
 func (f *oncePerFlags) addFlags(c *cobra.Command) {
 	flags := c.Flags()
+	flags.StringVar(&f.cron, "cron", "", "run once for each time of the crontab's `EXPR`, such as '0 2 * * 1-5', on all hosts together. Does not wait for a busy lock by default")
+	flags.Var(&f.maxLate, "max-late", "with --cron: report the job as missed if it has not started `D` after its time, plus --wait (default "+text.Exact(defaultMaxLate)+")")
 	flags.StringVar(&f.period, "once-per", "", "run once per `PERIOD` on all hosts together, and skip other starts: hour, day, week or month. "+
 		"With a duration, skip until 90 % of it have passed since the last start")
-	flags.StringVar(&f.zone, "time-zone", "", "`ZONE` of the periods, such as Europe/Berlin (default: that of this host; with --aligned, UTC)")
+	flags.StringVar(&f.zone, "time-zone", "", "`ZONE` of --cron or --once-per, such as Europe/Berlin (default: that of this host; with --aligned, UTC)")
 	flags.BoolVar(&f.aligned, "aligned", false, "with a duration for --once-per: use fixed windows, counted from the Unix epoch")
 	flags.Var(&f.offset, "period-offset", "begin each calendar or aligned period later by `D`; with 12h, a day begins at noon")
-	flags.BoolVar(&f.options.RetryFailed, "retry-failed", false, "with --once-per: do not count runs that failed, crashed or were stopped")
+	flags.BoolVar(&f.options.RetryFailed, "retry-failed", false, "with --cron or --once-per: do not count runs that failed, crashed or were stopped")
+	completeValues(c, "cron", "@hourly", "@daily", "@weekly", "@monthly", "@yearly")
 	completeValues(c, "once-per", "hour", "day", "week", "month")
 }
 
 // set reports whether the job is periodic.
-func (f *oncePerFlags) set() bool { return f.period != "" }
+func (f *oncePerFlags) set() bool { return f.period != "" || f.cron != "" }
 
-func (f *oncePerFlags) check(flags flagSet) (err error) {
+// flag returns the flag that makes the job periodic.
+func (f *oncePerFlags) flag() string {
+	if f.cron != "" {
+		return "--cron"
+	}
+	return "--once-per"
+}
+
+func (f *oncePerFlags) check(flags flagSet, wait duration) (err error) {
 	f.shifted = flags.Changed("period-offset")
 	switch {
+	case flags.Changed("cron"):
+		f.options.Period, err = f.parseCron(flags, wait)
+	case flags.Changed("max-late"):
+		err = usageError("--max-late needs --cron")
 	case flags.Changed("once-per"):
 		f.options.Period, err = f.parse(flags.Changed("time-zone"))
 	case f.options.RetryFailed:
-		err = usageError("--retry-failed needs --once-per")
-	case f.aligned || flags.Changed("time-zone"):
-		err = usageError("--aligned and --time-zone need --once-per")
+		err = usageError("--retry-failed needs --once-per or --cron")
+	case f.aligned:
+		err = usageError("--aligned needs --once-per")
+	case flags.Changed("time-zone"):
+		err = usageError("--time-zone needs --once-per or --cron")
 	case f.shifted:
 		err = usageError("--period-offset needs --once-per")
 	}
@@ -68,14 +88,19 @@ func (f *oncePerFlags) parse(hasZone bool) (schedule.Period, error) {
 	if !hasZone {
 		return p, nil
 	}
+	zone, err := f.loadZone()
+	return p.In(zone), err
+}
+
+func (f *oncePerFlags) loadZone() (*time.Location, error) {
 	zone, err := time.LoadLocation(f.zone)
 	if err != nil || f.zone == "" {
-		return p, &exitError{
+		return nil, &exitError{
 			code: exitUsage, msg: fmt.Sprintf("unknown --time-zone %q: use a name such as UTC or Europe/Berlin", f.zone),
 			hint: "list the names: timedatectl list-timezones",
 		}
 	}
-	return p.In(zone), nil
+	return zone, nil
 }
 
 func (f *oncePerFlags) parsePeriod() (none schedule.Period, err error) {
@@ -86,10 +111,15 @@ func (f *oncePerFlags) parsePeriod() (none schedule.Period, err error) {
 		return none, usageError("--aligned needs a duration; --once-per %s already follows the calendar", f.period)
 	case isCalendar:
 		return calendar, nil
+	case strings.ContainsAny(f.period, "*@") || len(strings.Fields(f.period)) >= 5:
+		return none, &exitError{
+			code: exitUsage, msg: fmt.Sprintf("invalid --once-per %q: a schedule of a crontab needs --cron", f.period),
+			hint: "write: --cron " + text.ShellQuote(f.period),
+		}
 	case err != nil:
 		return none, usageError("invalid --once-per %q: use hour, day, week, month, or a duration such as 30s, 5m or 2d", f.period)
 	case d == 0:
-		return none, usageError("--once-per must be longer than 0")
+		return none, &exitError{code: exitUsage, msg: "--once-per must be longer than 0", hint: "for a fixed schedule, " + cronHint}
 	case f.aligned:
 		return schedule.Aligned(d), nil
 	}

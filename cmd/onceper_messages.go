@@ -23,17 +23,16 @@ func (a *app) warnCronZone(o *runOptions) {
 		return
 	}
 	if zone, err := time.LoadLocation(name); err == nil && o.oncePer.options.Period.DiffersIn(zone, time.Now()) {
-		a.ui.Warn(o.name, "--once-per does not follow CRON_TZ, which can cost a run; add --time-zone %s", text.ShellQuote(name))
+		a.ui.Warn(o.name, "%s does not follow CRON_TZ, which can cost a run; add --time-zone %s", o.oncePer.flag(), text.ShellQuote(name))
 	}
 }
 
 // skipped explains why a periodic job does not start. Under cron, it does so only after a failure.
 func (a *app) skipped(o *runOptions, summary *runSummary, by *schedule.Skip) error {
-	summary.Message = fmt.Sprintf("already ran %s (%s)", status.RunStart(by.LastRun), status.RunResult(by.LastRun))
-	if by.OtherCommand {
-		summary.Message += ", with another command"
-	}
+	summary.Message = alreadyRan(by)
 	switch {
+	case o.oncePer.cron != "":
+		a.explainCronSkip(o, summary, by)
 	case a.ui.Terminal: // also with --quiet, since people paste the line from their crontab
 		a.ui.Print("", o.name, summary.Message)
 		a.ui.Print("hint", "", o.howToRun(by))
@@ -45,15 +44,23 @@ func (a *app) skipped(o *runOptions, summary *runSummary, by *schedule.Skip) err
 	return &exitError{code: int(o.skippedCode), outcome: outcomeSkipped}
 }
 
+func alreadyRan(by *schedule.Skip) string {
+	msg := fmt.Sprintf("already ran %s (%s)", status.RunStart(by.LastRun), status.RunResult(by.LastRun))
+	if by.OtherCommand {
+		msg += ", with another command"
+	}
+	return msg
+}
+
 // howToRun returns the hint for a skipped job.
 func (o *runOptions) howToRun(by *schedule.Skip) string {
-	flags := "--once-per"
+	flags := o.oncePer.flag()
 	for _, f := range []struct {
 		name string
 		set  bool
 	}{
 		{"--aligned", o.oncePer.aligned}, {"--time-zone", o.oncePer.zone != ""}, {"--period-offset", o.oncePer.shifted},
-		{"--retry-failed", o.oncePer.options.RetryFailed}, {"--skipped-exit-code", o.skippedCode != 0},
+		{"--max-late", o.oncePer.maxLate != 0}, {"--retry-failed", o.oncePer.options.RetryFailed}, {"--skipped-exit-code", o.skippedCode != 0},
 	} {
 		if f.set {
 			flags += ", " + f.name
@@ -86,10 +93,12 @@ func (a *app) refused(name string, attempt *locks.Attempt, cause error, busy exi
 		busy.msg += fmt.Sprintf("; %s may have no run, and the refused start was not recorded: %v", period, err)
 	case r.Started != nil:
 		busy.msg += "; the run of " + period + " started " + status.RunStart(r.Started.LastRun)
-		busy.hint, busy.periodStarted = "", new(true)
+		busy.hint = ""
 	default:
 		busy.msg += "; " + period + " has no run yet, and may be missed"
-		busy.periodStarted = new(false)
+	}
+	if err == nil {
+		busy.refusal = &r
 	}
 	busy.urgent = r.Warn
 	return &busy

@@ -189,7 +189,9 @@ func (s *runSummary) finish(e *exitError) {
 		e = &exitError{}
 	}
 	s.ExitCode, s.Outcome = e.code, outcomeOf(e)
-	s.PeriodStarted = e.periodStarted
+	if e.refusal != nil {
+		s.PeriodStarted = new(e.refusal.Started != nil)
+	}
 	if e.msg != "" {
 		s.Message = e.msg
 	}

@@ -93,6 +93,7 @@ func (a *app) run(o *runOptions, summary *runSummary) error {
 	line := mistakes.Run{Name: o.name, Named: o.named, AfterDash: o.afterDash, Command: o.command}
 	path, err := runner.Find(o.command[0])
 	if err != nil {
+		a.noteUnfound(o, err)
 		return line.NotFound(err)
 	}
 	line.WarnMissingName(a.ui)
@@ -121,7 +122,11 @@ func (a *app) run(o *runOptions, summary *runSummary) error {
 		return o.checkInheritedMember()
 	}})
 	summary.released(out.Renewals)
+	if busy, ok := errors.AsType[*exitError](err); ok && busy.refusal != nil && o.oncePer.cron != "" {
+		return a.excuseBusy(o, summary, busy)
+	}
 	if err != nil {
+		a.noteUnstarted(service, plan, err)
 		return err
 	}
 	if err := a.ended(o, summary, out); err != nil || !keepsJobLock(o.token.value) {

@@ -18,13 +18,18 @@ type runEvents struct {
 	troubles troubles
 }
 
-// NotRecorded reports that the lock service has a wrong picture of a run with --once-per.
+// NotRecorded reports that the lock service has a wrong picture of a periodic job.
 func (r *runEvents) NotRecorded(name string, err error, started bool) {
 	if started {
 		r.ui.Warn(name, "the end of this run could not be recorded, so --retry-failed may repeat it: %v", err)
 	} else {
 		r.ui.Warn(name, "the command did not start, but its period may count as used: %v", err)
 	}
+}
+
+// SharesName warns of two jobs under one name. A check would watch only the one that has started last.
+func (r *runEvents) SharesName(name string) {
+	r.ui.Warn(name, "the last start had another schedule and another command. A second job needs its own name, and --also %s", text.ShellQuote(name))
 }
 
 // Runner reports how the command is being stopped, and what it left running.

@@ -48,7 +48,7 @@ func (o *runOptions) addFlags(c *cobra.Command) {
 	flags.StringArrayVar(&o.alsoShared, "also-shared", nil, "take the shared lock `NAME` as well; may be repeated")
 	flags.Var(&o.pool, "pool", "like --slots, and the command gets one of the `NAME,…` in $DLOCK_SLOT")
 	flags.Var(&o.grace, "grace", "to stop the command, send SIGTERM, and SIGKILL after `D`"+graceLimit)
-	flags.Var(&o.skippedCode, "skipped-exit-code", "with --once-per: exit with `N` if the command is skipped (default 0)")
+	flags.Var(&o.skippedCode, "skipped-exit-code", "with --cron or --once-per: exit with `N` if the command is skipped (default 0)")
 	flags.Var(&o.minHold, "min-hold", "keep the lock until `D` after it was taken, also after a short or failed command. After a crash or a killed dlock, it ends with the TTL")
 	flags.Var(&o.maxRun, "max-run", "stop the command after `D`")
 	flags.BoolVar(&o.reentrant, "reentrant", false, "if a parent dlock already holds this lock, reuse it")
@@ -67,17 +67,18 @@ var runConflicts = []struct{ flag, others, why string }{
 	{"token", takingFlags, "dlock acquire has already taken the lock"},
 	{"token-file", takingFlags, "dlock acquire has already taken the lock"},
 	{"path", "backend backend-file namespace also also-shared", "the file itself is the only lock"},
-	{"path", "once-per min-hold slots pool replace supersede reentrant reason", "dlock stores nothing about such a lock"},
+	{"path", "cron once-per min-hold slots pool replace supersede reentrant reason", "dlock stores nothing about such a lock"},
 	{"also", singleLockFlags, "that flag is for a run with one lock"},
 	{"also-shared", singleLockFlags, "that flag is for a run with one lock"},
 	{"pool", "slots shared exclusive e", "a pool has one slot for each member"},
-	{"pool", "once-per replace supersede", "that flag needs an exclusive lock"},
+	{"pool", "cron once-per replace supersede", "that flag needs an exclusive lock"},
+	{"cron", "replace", "the stopped run would count"},
 	{"once-per", "replace", "the stopped run would count"},
 	{"reentrant", "min-hold", "the outer run decides how long the lock is held"},
 }
 
 const (
-	takingFlags     = "no-wait wait max-waiters replace supersede pool busy-exit-code shared exclusive e slots reason once-per min-hold reentrant also also-shared path"
+	takingFlags     = "no-wait wait max-waiters replace supersede pool busy-exit-code shared exclusive e slots reason cron once-per min-hold reentrant also also-shared path"
 	singleLockFlags = "replace supersede max-waiters reentrant"
 )
 
@@ -103,9 +104,10 @@ func (o *runOptions) parse(flags flagSet, args []string) error {
 	if err := o.report.open(flags); err != nil {
 		return err
 	}
-	if err := cmp.Or(o.check(flags), o.oncePer.check(flags), fromVariables(flags, jobVariables...), checkRunConflicts(flags), o.checkValues(flags)); err != nil {
+	if err := cmp.Or(o.check(flags), o.oncePer.check(flags, o.wait), fromVariables(flags, jobVariables...), checkRunConflicts(flags), o.checkValues(flags)); err != nil {
 		return err
 	}
+	o.useCronDefaults(flags)
 	if flags.Changed("path") {
 		return o.parsePath(flags, args)
 	}
@@ -129,9 +131,9 @@ func (o *runOptions) checkValues(flags flagSet) error {
 	case o.onLost != "kill" && o.onLost != "warn":
 		return usageError("invalid --on-lost %q: use kill or warn", o.onLost)
 	case o.oncePer.set() && (o.reentrant || o.shared || o.slotsSet):
-		return usageError("--once-per needs its own exclusive lock, without --reentrant, --shared or --slots")
+		return usageError("%s needs its own exclusive lock, without --reentrant, --shared or --slots", o.oncePer.flag())
 	case flags.Changed("skipped-exit-code") && !o.oncePer.set():
-		return usageError("--skipped-exit-code needs --once-per. For a busy lock or a full queue, use --busy-exit-code")
+		return usageError("--skipped-exit-code needs --once-per or --cron. For a busy lock or a full queue, use --busy-exit-code")
 	case time.Duration(o.minHold) > backend.MaxTTL:
 		return usageError("--min-hold must be at most %s", text.Exact(backend.MaxTTL))
 	}

@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -94,7 +95,7 @@ func TestPackageIsInstalled(t *testing.T) {
 }
 
 // The same crontab on two hosts: one of them runs the job, and neither mails anything but
-// what the crontab itself prints.
+// what the crontab itself prints. A job with --cron runs once per minute.
 func TestCronOnTwoHosts(t *testing.T) {
 	t.Parallel()
 	integration.NeedsRoot(t)
@@ -125,6 +126,20 @@ func TestCronOnTwoHosts(t *testing.T) {
 	if _, err := os.Stat(filepath.Join(dir, "overlaps")); err == nil {
 		t.Error("two jobs ran at once")
 	}
+	c.await("three minutes with --cron", func() bool { return len(c.words("codes")) >= 6 && len(c.words("minutes")) >= 3 })
+	if codes := c.words("codes"); slices.Max(codes) != "0" {
+		t.Errorf("exit codes with --cron: %q", codes)
+	}
+	starts := c.words("minutes")
+	first, _ := strconv.Atoi(starts[0])
+	for i, start := range starts {
+		if seconds, err := strconv.Atoi(start); err != nil || seconds/60 != first/60+i {
+			t.Fatalf("not once per minute: %q", starts)
+		}
+	}
+	for name := range hosts {
+		c.mails(name) // fails if dlock has printed anything
+	}
 }
 
 // crons are cron daemons that share a directory.
@@ -135,8 +150,10 @@ type crons struct {
 }
 
 // runs are the hosts on which the job has begun.
-func (c *crons) runs() []string {
-	text, _ := os.ReadFile(filepath.Join(c.dir, "runs")) // none yet
+func (c *crons) runs() []string { return c.words("runs") }
+
+func (c *crons) words(file string) []string {
+	text, _ := os.ReadFile(filepath.Join(c.dir, file)) // none yet
 	return strings.Fields(string(text))
 }
 

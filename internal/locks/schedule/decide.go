@@ -13,6 +13,7 @@ import (
 type request struct {
 	start                     // what is stored if the job starts. Started is the present time
 	waited      time.Duration // since Asked
+	gap         time.Duration // see Period.ShortestGap
 	retryFailed bool
 }
 
@@ -22,10 +23,10 @@ func (r request) hostTime(t time.Time) time.Time { return r.Asked.Add(r.waited).
 // decide returns the starts to store, and the start that has used up the period of r. If there is none, the job is due,
 // and r is the first of the starts. Last is the last run of the lock. decide reads no clock and changes no argument.
 func decide(starts []start, last *backend.LastRun, r request) (next []start, usedBy *start, err error) {
-	if r.Token != "" && slices.ContainsFunc(starts, func(s start) bool { return s.Token == r.Token }) {
+	if r.isAmong(starts) {
 		return starts, nil, nil // an earlier try has stored it, but the answer was lost
 	}
-	if ahead := r.hostTime(r.Started).Sub(r.Started); !r.To.IsZero() && ahead.Abs() > clockTolerance(r.Length) {
+	if ahead := r.hostTime(r.Started).Sub(r.Started); !r.To.IsZero() && ahead.Abs() > clockTolerance(r.gap) {
 		return nil, nil, clockError(ahead)
 	}
 	for _, s := range withUntracked(starts, last, r) {
@@ -39,6 +40,10 @@ func decide(starts []start, last *backend.LastRun, r request) (next []start, use
 	return slices.Insert(next, 0, r.start), nil, nil
 }
 
+func (r request) isAmong(starts []start) bool {
+	return r.Token != "" && slices.ContainsFunc(starts, func(s start) bool { return s.Token == r.Token })
+}
+
 // adopt stores the run of an earlier release as a start of the job that it has made r skip. That tells when the job is due.
 func (r request) adopt(starts []start, usedBy start) []start {
 	if !usedBy.untracked() || slices.ContainsFunc(starts, func(s start) bool { return s.Length == r.Length && r.usedUpBy(s) }) {
@@ -49,17 +54,18 @@ func (r request) adopt(starts []start, usedBy start) []start {
 	return append([]start{s}, starts...)
 }
 
-// usedUpBy reports whether s is the run of the period in which r has asked. Jobs with another period and another
-// command only share the lock.
+// usedUpBy reports whether s is the run of the period in which r has asked.
 func (r request) usedUpBy(s start) bool {
 	samePeriod := s.Length == r.Length
 	switch {
-	case !samePeriod && s.Command != r.Command && !s.untracked():
+	case r.ofOtherJob(s):
 		return false
 	case samePeriod && !r.To.IsZero() && !s.From.Before(r.To):
 		return true // a later window has begun, so the start of r's window may be forgotten
 	case r.retryFailed && !s.succeeded():
 		return false
+	case r.Cron != "":
+		return !s.Asked.Add(early).Before(r.From) || r.inOtherZone(s)
 	case r.To.IsZero():
 		return r.Started.Add(-r.waited).Sub(s.Started) < shortestGap(r.Length)
 	}
@@ -91,6 +97,8 @@ func (r request) corrected(s start) (start, bool) {
 	ahead, now := s.Started.Sub(r.Started), r.hostTime(r.Started)
 	switch {
 	case ahead <= clockNoise:
+	case s.Cron != "":
+		return s, s.Asked.Sub(now) <= clockTolerance(r.gap) || r.contains(s.Asked)
 	case !s.To.IsZero():
 		return s, s.From.Sub(now) <= clockTolerance(s.Length)
 	case !s.Asked.After(now): // the clocks of the hosts were right
@@ -108,7 +116,7 @@ func clockError(ahead time.Duration) error {
 		direction = "behind"
 	}
 	return &backend.ServiceError{
-		Msg: fmt.Sprintf("the clock of this host is %s %s that of the lock service, so the period of --once-per is unknown; correct the wrong clock",
+		Msg: fmt.Sprintf("the clock of this host is %s %s that of the lock service, so it is unknown whether the job is due; correct the wrong clock",
 			text.Short(ahead.Abs()), direction),
 		Kind: backend.ErrUnavailable, Final: true,
 	}

@@ -21,29 +21,33 @@ type Options struct {
 }
 
 // Gap returns the shortest time between two scheduled runs, or 0 if the job is not periodic.
-func (o Options) Gap() time.Duration { return o.Period.length }
+func (o Options) Gap() time.Duration { return o.Period.ShortestGap() }
 
-// Job is one run of a command that may be periodic. Call its methods while the lock is held, except Refuse. They accept nil.
+// Job is one run of a command that may be periodic. Call its methods while the lock is held, except Refuse and
+// Unstarted. The others accept nil.
 type Job struct {
 	store   backend.PeriodStore
+	inspect func(ctx context.Context, names ...string) ([]backend.Status, error)
 	name    string
 	request request
 	limit   time.Duration // for storing a start or its end, with all tries
 	waited  func() time.Duration
 	claimed bool // the service may have stored this start
+
+	sharesName bool
 }
 
 // Ask notes the time at which a run asks for its lock, which decides its period. It sends no request.
 func Ask(b backend.Backend, req backend.Request, command []string, o Options) (*Job, error) {
 	store, ok := b.(backend.PeriodStore)
 	if !ok && o.Period.length > 0 {
-		return nil, fmt.Errorf("%w: this lock cannot remember the runs of --once-per", backend.ErrUnsupported)
+		return nil, fmt.Errorf("%w: this lock cannot remember the runs of --cron or --once-per", backend.ErrUnsupported)
 	} else if !ok {
 		return nil, nil
 	}
 	began := boottime.Now()
 	return &Job{
-		store: store, name: req.Name, request: o.request(req, command, time.Now()),
+		store: store, inspect: b.Inspect, name: req.Name, request: o.request(req, command, time.Now()),
 		limit:  patience.Limit(patience.Finishing(req.Outage)),
 		waited: func() time.Duration { return boottime.Now().Sub(began) },
 	}, nil
@@ -55,7 +59,10 @@ func (o Options) request(req backend.Request, command []string, now time.Time) r
 		Command: fingerprint(command), Asked: now.Round(0).UTC(),
 	}
 	s.From, s.To = o.Period.window(s.Asked)
-	return request{start: s, retryFailed: o.RetryFailed}
+	if c := o.Period.cron; c != nil {
+		s.Cron, s.Late = c.text, c.late
+	}
+	return request{start: s, gap: o.Period.ShortestGap(), retryFailed: o.RetryFailed}
 }
 
 // fingerprint recognises a job whose period was changed. It is short, since the arguments may contain a password.
@@ -68,16 +75,6 @@ func shortHost(host string) string { return fmt.Sprintf("%.64s", host) }
 
 // minorLimit is the time for a change that this run does not depend on, with all tries.
 const minorLimit = 2 * time.Second
-
-// Skip is the run that has used up a period.
-type Skip struct {
-	backend.LastRun
-	OtherCommand bool // it had another command than the run that is skipped
-}
-
-func (r request) skip(usedBy start) *Skip {
-	return &Skip{LastRun: usedBy.run(r.Started), OtherCommand: !usedBy.untracked() && usedBy.Command != r.Command}
-}
 
 // Claim records that the job starts now. If its period is used up, Claim returns the run that did so, and the job must
 // not start. Last is Grant.Last.
@@ -94,12 +91,15 @@ func (j *Job) Claim(ctx context.Context, last *backend.LastRun) (skip *Skip, err
 		if err != nil {
 			return err
 		}
-		rec.Starts, skip = next, nil
+		skip = nil
 		if usedBy != nil {
-			skip = r.skip(*usedBy)
-		} else {
-			j.claimed = true
-			rec.noteStart(r)
+			rec.Starts = next
+			skip = rec.skip(r, *usedBy)
+			return nil
+		}
+		j.claimed = true
+		if !r.isAmong(rec.Starts) {
+			j.sharesName = rec.begin(r, next)
 		}
 		return nil
 	})
@@ -108,6 +108,9 @@ func (j *Job) Claim(ctx context.Context, last *backend.LastRun) (skip *Skip, err
 	}
 	return nil, err
 }
+
+// SharesName reports whether Claim has started a job with --cron after one with another schedule and another command.
+func (j *Job) SharesName() bool { return j != nil && j.sharesName }
 
 // preserve copies the last run of an earlier release, which this run is about to replace. A failure must not keep a job
 // from running that is not periodic itself.
@@ -168,10 +171,11 @@ func (j *Job) update(ctx context.Context, limit time.Duration, e edit) error {
 	return place{j.store, j.name}.update(ctx, limit, func(rec *record, now time.Time) (bool, error) {
 		r := j.request
 		r.Started, r.waited = now, j.waited()
-		starts, history := slices.Clone(rec.Starts), slices.Clone(rec.History)
+		starts, history, awaited := slices.Clone(rec.Starts), slices.Clone(rec.History), rec.Awaited
 		err := e(rec, r)
+		same := slices.Equal(starts, rec.Starts) && slices.Equal(history, rec.History) && awaited == rec.Awaited
 		// A write without an answer may have reached only some of the servers, so this run always repeats its own.
-		return j.claimed || !slices.Equal(starts, rec.Starts) || !slices.Equal(history, rec.History), err
+		return j.claimed || !same, err
 	})
 }
 

@@ -33,9 +33,10 @@ type EventKind string
 
 // The kinds of events.
 const (
-	Ran     EventKind = ""
-	Refused EventKind = "refused" // a start found a lock busy, and its period had no run
-	Missed  EventKind = "missed"  // a whole period had no run
+	Ran       EventKind = ""
+	Refused   EventKind = "refused"   // a start found a lock busy, and its period had no run
+	Missed    EventKind = "missed"    // a whole period had no run, or a start with --cron was too late
+	Unstarted EventKind = "unstarted" // dlock could not start the command
 )
 
 // event is a fact about a periodic job that is not among the starts. Earlier releases take each of those for a run.
@@ -45,14 +46,18 @@ type event struct {
 	At     millis    `json:"t"` // on the clock of the service
 	Host   string    `json:"h,omitempty"`
 
+	// Of a gap, Until is the start that ended it. Of a start without a run, it is the end of its period, or 0 if that had a run.
+	Until millis `json:"u,omitempty"`
+
+	Scheduled bool `json:"s,omitempty"` // of a gap: At is its first scheduled time, and not the end of its last period
+
 	// Of a run:
 	Ended    bool  `json:"e,omitempty"` // it has a result
 	Took     int64 `json:"d,omitempty"` // in milliseconds
-	ExitCode int   `json:"x,omitempty"`
+	ExitCode int   `json:"x,omitempty"` // also of a command that did not start
 
 	// Of a refusal:
-	ID     string `json:"i,omitempty"` // random, so that a start recognises its own write
-	Until  millis `json:"u,omitempty"` // the end of its period
+	ID     string `json:"i,omitempty"` // random, so that a start recognises its own write. Empty if it was tolerated
 	Before int    `json:"n,omitempty"` // the number of refusals before it, since the last long pause
 	Warned millis `json:"w,omitempty"` // the last refusal with a warning, if this one had none
 }
@@ -65,9 +70,20 @@ func (s start) event() event {
 	return e
 }
 
+// wasDue reports whether e is a start that should have run, and did not.
+func (e event) wasDue() bool { return (e.Kind == Refused || e.Kind == Unstarted) && e.Until != 0 }
+
+// ended returns the end of a gap, and the time of any other event.
+func (e event) ended() millis {
+	if e.Kind == Missed {
+		return max(e.At, e.Until)
+	}
+	return e.At
+}
+
 func (e event) run(now time.Time) backend.LastRun {
 	run := backend.LastRun{Host: e.Host, Ago: max(0, now.Sub(e.At.time())), Tracked: true}
-	if e.Ended {
+	if e.Ended || e.Kind == Unstarted {
 		run.Result = &backend.Result{Took: backend.Millis(e.Took), ExitCode: e.ExitCode}
 	}
 	return run
@@ -85,10 +101,10 @@ func (n *notes) add(e event) {
 	slices.SortStableFunc(n.History, func(a, b event) int { return cmp.Compare(b.At, a.At) })
 }
 
-// newest returns the newest event of a kind for the job with this length of period.
-func (n notes) newest(kind EventKind, length time.Duration) (event, bool) {
+// newest returns the newest matching event of the job with this length of period.
+func (n notes) newest(length time.Duration, matches func(event) bool) (event, bool) {
 	for _, e := range n.History {
-		if e.Kind == kind && lengthOf(e.Period) == length {
+		if matches(e) && lengthOf(e.Period) == length {
 			return e, true
 		}
 	}
@@ -98,13 +114,22 @@ func (n notes) newest(kind EventKind, length time.Duration) (event, bool) {
 // expire drops the events that are as old as a forgotten start, and those from before a clock was set back.
 func (n *notes) expire(now time.Time) {
 	n.History = slices.DeleteFunc(n.History, func(e event) bool {
-		age := now.Sub(e.At.time())
+		age := now.Sub(e.ended().time())
 		return age < -clockNoise || age-lengthOf(e.Period) > memory
 	})
 }
 
-// noteStart updates the notes after r has become the first of the starts.
-func (rec *record) noteStart(r request) {
+// begin stores the starts that decide has returned for a job that is due. It reports whether r has --cron, and follows
+// another job.
+func (rec *record) begin(r request, starts []start) (sharesName bool) {
+	earlier, found := rec.previous(r)
+	if found {
+		rec.noteGap(earlier, r)
+	}
+	rec.Starts = starts
+	if r.Cron != "" {
+		rec.takeOver(r)
+	}
 	rec.expire(r.Started)
 	rec.Retry = slices.DeleteFunc(rec.Retry, func(period string) bool {
 		return lengthOf(period) == r.Length || len(rec.startsOf(lengthOf(period))) == 0
@@ -112,14 +137,7 @@ func (rec *record) noteStart(r request) {
 	if r.retryFailed {
 		rec.Retry = append(rec.Retry, r.Period)
 	}
-	starts := rec.startsOf(r.Length)
-	if len(starts) < 2 || !starts[0].followsGap(starts[1]) {
-		return
-	}
-	if noted, ok := rec.newest(Missed, r.Length); !ok || noted.At.time().Before(starts[1].Started) {
-		end := max(millisOf(starts[1].missedAt()), millisOf(r.From))
-		rec.add(event{Kind: Missed, Period: r.Period, At: min(end, millisOf(r.Started)-1)})
-	}
+	return found && r.Cron != "" && r.ofOtherJob(earlier)
 }
 
 // within returns the notes that add at most size bytes to a record. The oldest events give way first.
@@ -143,16 +161,24 @@ func (n notes) size() int {
 	return len(text) - len("{}") + len(",")
 }
 
-// leastNeeded returns the index of the oldest event. If it can, it spares each job's newest refusal and gap. They
-// prevent a second warning, and report a missed period.
+// leastNeeded returns the index of the oldest event. If it can, it spares those that prevent a second warning or that a
+// check reports.
 func (n notes) leastNeeded() int {
 	for i, e := range slices.Backward(n.History) {
-		outdated := slices.ContainsFunc(n.History[:i], func(newer event) bool {
-			return newer.Period == e.Period && (newer.Kind == Ran || newer.Kind == e.Kind)
-		})
-		if e.Kind == Ran || outdated {
+		needed := e.wasDue() || e.Kind == Missed
+		if !needed || slices.ContainsFunc(n.History[:i], e.outdatedBy) {
 			return i
 		}
 	}
 	return len(n.History) - 1
+}
+
+func (e event) outdatedBy(newer event) bool {
+	switch {
+	case newer.Period != e.Period:
+		return false
+	case e.Kind == Missed:
+		return newer.Kind == Missed || newer.At.time().Sub(e.ended().time()) >= gapShown
+	}
+	return newer.Kind == Ran || (newer.Kind == e.Kind && newer.wasDue())
 }

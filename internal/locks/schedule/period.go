@@ -1,5 +1,5 @@
-// Package schedule decides whether a periodic job (dlock run --once-per) is due, and records its starts. The same
-// record lists the running steps of dlock run --token.
+// Package schedule decides whether a periodic job (dlock run --cron or --once-per) is due, and records its starts.
+// The same record lists the running steps of dlock run --token.
 package schedule
 
 import (
@@ -14,11 +14,12 @@ const day = 24 * time.Hour
 
 // Period says how often a job runs. The zero value belongs to a job that is not periodic.
 type Period struct {
-	length  time.Duration  // of a calendar period: the usual one
+	length  time.Duration  // of a calendar period: the usual one. With cron: the longest usual gap
 	aligned bool           // it has fixed windows
 	unit    string         // of a calendar period
 	zone    *time.Location // whose clock the windows follow
 	offset  time.Duration  // by which the windows begin later on that clock
+	cron    *cron          // nil for --once-per
 }
 
 // Every returns a period that counts from the last start of the job.
@@ -56,7 +57,15 @@ func (p Period) OffsetLimit() time.Duration {
 	return p.length
 }
 
-// String returns the period as --once-per accepts it.
+// ShortestGap returns the usual time from one run to the next, or the shortest if the schedule has several.
+func (p Period) ShortestGap() time.Duration {
+	if p.cron != nil {
+		return p.cron.shortest
+	}
+	return p.length
+}
+
+// String returns the length of the period as --once-per accepts it.
 func (p Period) String() string {
 	if p.unit != "" {
 		return p.unit

@@ -20,6 +20,7 @@ type record struct {
 
 	Unlisted unlisted `json:"unlisted,omitzero"` // the steps for which Steps had no room
 	Newest   turn     `json:"newest,omitzero"`   // the last run with --replace or --supersede
+	Awaited  awaited  `json:"awaited,omitzero"`
 
 	notes
 
@@ -33,6 +34,8 @@ type start struct {
 	Host    string          `json:"host,omitempty"`
 	Period  string          `json:"period,omitempty"`
 	Length  time.Duration   `json:"length,omitempty"`
+	Cron    string          `json:"cron,omitempty"`
+	Late    time.Duration   `json:"late,omitempty"`    // with Cron: how long after To the next start may come
 	Command uint16          `json:"command,omitempty"` // see fingerprint
 	Asked   time.Time       `json:"asked"`             // on the clock of its host
 	From    time.Time       `json:"from,omitzero"`     // its window, on the same clock
@@ -86,7 +89,7 @@ func decode(text []byte) (r record, err error) {
 	return r, nil
 }
 
-// reserve is the room that notes leave for 48bc313, which cannot trim them. It suffices for 16 steps and a result.
+// reserve is the room that notes leave for 0.3.0, which cannot trim them. It suffices for 16 steps and a result.
 const reserve = 1024
 
 // encode leaves out the starts that no decision needs. For each length of a period, it keeps the newest success and the
@@ -140,9 +143,9 @@ const memory = 32 * day
 
 // lifetime returns how long a service must keep the record.
 func (r record) lifetime() time.Duration {
-	var longest time.Duration
+	longest := r.Awaited.Length + r.Awaited.Late
 	for _, s := range r.Starts {
-		longest = max(longest, s.Length)
+		longest = max(longest, s.Length+s.Late)
 	}
 	return longest + memory
 }

@@ -24,6 +24,7 @@ const (
 // Refusal says what a busy lock means for the period of a job.
 type Refusal struct {
 	Started *Skip // the run of this period, or nil if it has none
+	Overrun bool  // with --cron: the previous run is still going, and the job does not count as missed yet
 	Warn    bool  // the period may have no run, and no other start has said so
 }
 
@@ -35,17 +36,23 @@ func (j *Job) Refuse(ctx context.Context, holders []backend.Holder) (Refusal, er
 	for pause := 50 * time.Millisecond; ; pause = min(2*pause, 500*time.Millisecond) {
 		final := !patient || time.Since(began) >= claimDelay
 		var refusal Refusal
-		err := j.update(ctx, j.limit, func(rec *record, r request) (err error) {
-			refusal = Refusal{}
-			if refusal.Started, err = r.runOfPeriod(rec.Starts); final && refusal.Started == nil && err == nil {
-				refusal.Warn = rec.noteRefusal(r, id)
+		err := j.update(ctx, j.limit, func(rec *record, r request) error {
+			running, err := j.runningStart(ctx, *rec, r, holders)
+			if err == nil {
+				refusal, err = rec.refuse(r, running)
+			}
+			if final && err == nil && refusal == (Refusal{}) {
+				refusal.Warn = rec.noteRefusal(rec.filed(r), id)
 			}
 			return err
 		})
+		if refusal.Started != nil {
+			return refusal, nil // only the write of a new expression may have failed
+		}
 		if err != nil {
 			return Refusal{Warn: true}, err
 		}
-		if final || refusal.Started != nil {
+		if final || refusal.Overrun {
 			return refusal, nil
 		}
 		if err := contend.Sleep(ctx, pause); err != nil {
@@ -54,13 +61,77 @@ func (j *Job) Refuse(ctx context.Context, holders []backend.Holder) (Refusal, er
 	}
 }
 
+// runningStart returns the newest start of a job with --cron, if its run has kept r from the lock. The holders do not always
+// tell: they may be those of --also, or may have been replaced.
+func (j *Job) runningStart(ctx context.Context, rec record, r request, holders []backend.Holder) (*start, error) {
+	i := slices.IndexFunc(rec.Starts, r.ofSameJob)
+	if r.Cron == "" || i < 0 {
+		return nil, nil
+	}
+	s := rec.Starts[i]
+	if slices.ContainsFunc(holders, s.isRunOf) {
+		return &s, nil
+	}
+	if s.Result != nil {
+		return nil, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, j.limit)
+	defer cancel()
+	locks, err := j.inspect(ctx, j.name)
+	if err != nil {
+		return nil, err
+	}
+	if slices.ContainsFunc(locks, func(l backend.Status) bool { return l.Period != nil && s.running(l) }) {
+		return &s, nil
+	}
+	_, later, err := place{j.store, j.name}.load(ctx)
+	if err == nil && !slices.ContainsFunc(later.Starts, func(l start) bool { return l.Token == s.Token && l.Result == nil }) {
+		err = errConflict // it has not crashed, but has just ended
+	}
+	return nil, err
+}
+
+func (s start) isRunOf(h backend.Holder) bool {
+	return h.Token != "" && h.Token == s.Token && !h.Owner.MinHold
+}
+
+// refuse returns the zero value if nothing excuses that the period of r has no run. running is the result of runningStart.
+func (rec *record) refuse(r request, running *start) (Refusal, error) {
+	usedBy, err := r.runOfPeriod(rec.Starts)
+	if err != nil {
+		return Refusal{}, err
+	}
+	if usedBy != nil {
+		isRunning := usedBy.Result == nil && (r.Cron == "" || running != nil)
+		if !isRunning && !r.usedUpBy(*usedBy) {
+			return Refusal{}, nil // it has crashed, and r would have repeated it
+		}
+		skip := rec.skip(r, *usedBy)
+		skip.Running = isRunning
+		return Refusal{Started: skip}, nil
+	}
+	if running == nil || r.contains(running.Asked) {
+		return Refusal{}, nil
+	}
+	r = rec.filed(r)
+	rec.await(r)
+	if rec.overdue(r.Length, r.Started) {
+		return Refusal{}, nil
+	}
+	e := r.notRun(Refused)
+	if _, noted := rec.newest(r.Length, e.ofSamePeriod); !noted {
+		rec.add(e)
+	}
+	return Refusal{Overrun: true}, nil
+}
+
 // mayClaim reports whether a holder may be the same job on another host, which has not recorded its start yet.
 func mayClaim(h backend.Holder) bool {
 	return h.Owner.Kind == backend.Run && !h.Owner.Watched && h.Mode.Kind == backend.Exclusive && h.Held < newHolder
 }
 
 // runOfPeriod returns the start that has used up the period of r, or that will do so if it succeeds.
-func (r request) runOfPeriod(starts []start) (*Skip, error) {
+func (r request) runOfPeriod(starts []start) (*start, error) {
 	_, usedBy, err := decide(starts, nil, r)
 	if usedBy == nil && r.retryFailed {
 		r.retryFailed = false
@@ -68,24 +139,32 @@ func (r request) runOfPeriod(starts []start) (*Skip, error) {
 			usedBy = nil
 		}
 	}
-	if usedBy == nil {
-		return nil, err
-	}
-	return r.skip(*usedBy), nil
+	return usedBy, err
+}
+
+// notRun returns the event of a start that was due.
+func (r request) notRun(kind EventKind) event {
+	return event{Kind: kind, Period: r.Period, At: millisOf(r.Started), Host: briefHost(r.Host), Until: millisOf(r.due())}
+}
+
+func (e event) ofSamePeriod(other event) bool {
+	return e.Kind == other.Kind && e.Period == other.Period && e.Until == other.Until
 }
 
 // noteRefusal stores the first refused start of a period, and reports whether r has to warn.
 func (rec *record) noteRefusal(r request, id string) (warn bool) {
-	asked, until := r.Asked, r.To
-	if until.IsZero() {
-		asked, until = r.Started, r.due()
+	asked := r.Asked
+	switch {
+	case r.To.IsZero():
+		asked = r.Started
+	case r.Cron != "":
+		asked = asked.Add(early)
 	}
-	e := event{
-		Kind: Refused, Period: r.Period, At: millisOf(r.Started), Host: briefHost(r.Host),
-		ID: id, Until: millisOf(until),
-	}
+	e := r.notRun(Refused)
+	e.ID = id
 	rec.expire(r.Started)
-	last, found := rec.newest(Refused, r.Length)
+	rec.await(r)
+	last, found := rec.newest(r.Length, func(e event) bool { return e.Kind == Refused && e.ID != "" })
 	if found && asked.Before(last.Until.time()) {
 		return last.ID == e.ID && last.Warned == 0 // the answer to an earlier try was lost
 	}

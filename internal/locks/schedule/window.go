@@ -8,7 +8,10 @@ func (p Period) window(t time.Time) (from, to time.Time) {
 		return from, to
 	}
 	t = t.In(p.zone)
-	from, to = p.localWindow(t.UTC().Add(zoneOffset(t)))
+	if p.cron != nil {
+		return p.cronWindow(t.Add(early))
+	}
+	from, to = p.localWindow(readingAt(t))
 	if p.length <= time.Hour {
 		return p.cutAtChange(t, from.Add(-zoneOffset(t)).In(p.zone), to.Add(-zoneOffset(t)).In(p.zone))
 	}
@@ -65,6 +68,9 @@ func (p Period) firstAt(reading time.Time) time.Time {
 	}
 }
 
+// readingAt returns what the clock of t's zone shows at t.
+func readingAt(t time.Time) time.Time { return t.UTC().Add(zoneOffset(t)) }
+
 func zoneOffset(t time.Time) time.Duration {
 	_, seconds := t.Zone()
 	return time.Duration(seconds) * time.Second
@@ -72,8 +78,8 @@ func zoneOffset(t time.Time) time.Duration {
 
 // DiffersIn reports whether the period would have other windows in a time zone, now or within a year.
 func (p Period) DiffersIn(zone *time.Location, now time.Time) bool {
-	for month := range 12 {
-		t := now.AddDate(0, month, 0)
+	for i := range 45 {
+		t := now.Add(time.Duration(i) * (8*day + time.Hour)) // on each day of the week, and at each hour
 		ours, _ := p.window(t)
 		if theirs, _ := p.In(zone).window(t); !theirs.Equal(ours) {
 			return true

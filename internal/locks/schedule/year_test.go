@@ -23,6 +23,14 @@ type service struct {
 	lastStart time.Time
 	tokens    int
 	host      string
+	holders   []backend.Holder
+
+	lastJob  *Job // of run
+	lastSkip *Skip
+}
+
+func (s *service) inspect(context.Context, ...string) ([]backend.Status, error) {
+	return []backend.Status{{Holders: s.holders, Period: &s.PeriodRecord}}, nil
 }
 
 func (s *service) LoadPeriod(context.Context, string) (backend.PeriodRecord, error) {
@@ -58,7 +66,7 @@ func (s *service) job(a attempt) *Job {
 	s.tokens++
 	s.Now = a.asked.Add(a.waited)
 	req := backend.Request{Token: strconv.Itoa(s.tokens), Owner: backend.Owner{Host: s.host}}
-	return &Job{store: s, request: a.request(req, []string{a.command}, a.asked.Add(a.skew)), waited: func() time.Duration { return a.waited }}
+	return &Job{store: s, inspect: s.inspect, request: a.request(req, []string{a.command}, a.asked.Add(a.skew)), waited: func() time.Duration { return a.waited }}
 }
 
 // run does what dlock run does under its lock, and reports whether the command ran.
@@ -70,7 +78,9 @@ func (s *service) run(ctx context.Context, a attempt) (bool, error) {
 	if s.last != nil {
 		s.last.Ago = s.Now.Sub(s.lastStart)
 	}
-	if skip, err := j.Claim(ctx, s.last); skip != nil || err != nil {
+	skip, err := j.Claim(ctx, s.last)
+	s.lastJob, s.lastSkip = j, skip
+	if skip != nil || err != nil {
 		_ = j.Undo(ctx)
 		return false, err
 	}

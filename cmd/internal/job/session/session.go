@@ -64,6 +64,8 @@ type Events interface {
 	ReleaseFailed(name string, err error, lease backend.Lease)
 	// NotRecorded receives why the service does not know that a periodic job has ended, or that it did not start.
 	NotRecorded(name string, err error, started bool)
+	// SharesName receives the lock of a job with --cron that seems to be a second job under this name.
+	SharesName(name string)
 }
 
 // session is a run from the moment the locks are acquired until they are released.
@@ -105,6 +107,9 @@ func (s *session) claim() (skip *schedule.Skip, err error) {
 		for _, l := range s.List {
 			if skip, err = l.Schedule.Claim(ctx, l.Grant().Last); skip != nil || err != nil {
 				break
+			}
+			if l.Schedule.SharesName() {
+				s.events.SharesName(l.Name)
 			}
 		}
 		return err

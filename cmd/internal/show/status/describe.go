@@ -45,6 +45,9 @@ func DescribeHolders(holders []backend.Holder, ahead int) string {
 // DescribeHolder returns a text such as "held by root@web1 (pid 4242, ./backup.sh) for 3m12s".
 func DescribeHolder(h backend.Holder) string {
 	s := "held by " + DescribeOwner(h.Owner)
+	if h.Member != "" {
+		s = text.Safe(h.Member) + " " + s
+	}
 	if h.Held >= 0 {
 		s += " for " + text.Short(h.Held)
 	}
@@ -141,9 +144,6 @@ func detachedBy(o backend.Owner) string {
 	}
 	return "dlock acquire"
 }
-
-// describeRun returns a text such as "ok in 41s, 12m ago on web2".
-func describeRun(run backend.LastRun) string { return RunResult(run) + ", " + RunStart(run) }
 
 // RunResult returns how a run ended, such as "ok in 41s" or "exit code 3 after 41s".
 func RunResult(run backend.LastRun) string {

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/cmd/internal/show/terminal"
@@ -60,8 +61,11 @@ func (r Report) details(s backend.Status) (d details) {
 	if IsUnknown(s) && !r.Path {
 		d.addStyled("note", unknownName, terminal.Yellow)
 	}
-	if s.Fence != 0 {
-		d.add("last fencing token", number(s.Fence))
+	for _, job := range periodicJobs(s) {
+		d = append(d, r.jobDetails(job)...)
+	}
+	if s.Last != nil {
+		d.add("last run", r.describeRun(*s.Last))
 	}
 	for _, h := range s.Holders {
 		d.addHolder(s.Name, h)
@@ -69,11 +73,8 @@ func (r Report) details(s backend.Status) (d details) {
 	for i, w := range s.Waiters {
 		d.add(fmt.Sprint("waiter ", i+1), fmt.Sprintf("%s, %v, for %s", DescribeOwner(w.Owner), w.Mode, since(w.Waiting)))
 	}
-	if s.Last != nil {
-		d.add("last run", describeRun(*s.Last))
-	}
-	for _, job := range periodicJobs(s) {
-		d.addJob(job)
+	if s.Fence != 0 && !slices.ContainsFunc(s.Holders, func(h backend.Holder) bool { return h.Token != "" && h.Fence == s.Fence }) {
+		d.add("last fencing token", number(s.Fence))
 	}
 	for _, problem := range problems(s) {
 		d.addStyled("problem", problem, terminal.Red)
@@ -102,18 +103,24 @@ func (d *details) addHolder(name string, h backend.Holder) {
 	}
 }
 
-func (d *details) addJob(job schedule.Health) {
+func (r Report) jobDetails(job schedule.Health) (d details) {
 	result := resultOfJob(job)
-	d.add("next due", fmt.Sprintf("%s (once per %s)", dueIn(job), job.Period))
+	d.add("job", scheduleOf(job))
 	d.addStyled("  result", string(result), result.style())
+	due := dueIn(job)
+	if job.Cron != "" {
+		due += "; scheduled for " + r.scheduled(job, job.Due)
+	}
+	d.add("  next due", due)
 	success := "none is known"
 	if job.Success != nil {
-		success = RunStart(*job.Success)
+		success = r.describeStart(*job.Success) + ", " + runAge(*job.Success)
 	}
 	d.add("  last success", success)
 	label := "  starts"
 	for _, e := range job.Events {
-		d.add(label, describeEvent(e))
+		d.add(label, r.describeEvent(e))
 		label = ""
 	}
+	return d
 }

@@ -2,7 +2,6 @@ package status
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
 	"github.com/dlock/dlock/backend"
@@ -16,14 +15,15 @@ import (
 type result string
 
 const (
-	resultOK       result = "ok"
-	resultFailed   result = "failed"
-	resultTimedOut result = "timed out"
-	resultCrashed  result = "crashed"
-	resultMissed   result = "missed"
-	resultEnded    result = "ended"   // with an unknown exit code
-	resultRunning  result = "running" // the job's first run has not ended
-	resultRefused  result = "refused" // the job has not started yet, and its first period is not over
+	resultOK        result = "ok"
+	resultFailed    result = "failed"
+	resultTimedOut  result = "timed out"
+	resultCrashed   result = "crashed"
+	resultMissed    result = "missed"
+	resultEnded     result = "ended"       // with an unknown exit code
+	resultRunning   result = "running"     // the job's first run has not ended
+	resultRefused   result = "refused"     // the job is due, and its start found a lock busy
+	resultUnstarted result = "not started" // only of a start. Its job has failed
 )
 
 func (r result) bad() bool {
@@ -57,8 +57,14 @@ func resultOfRun(run backend.LastRun) result {
 
 func resultOfJob(job schedule.Health) result {
 	switch {
-	case job.Missed && !(job.Failed() && job.In > 0): // otherwise the failure came after the gap
+	case job.Overdue:
 		return resultMissed
+	case job.Unstarted != nil:
+		return resultFailed
+	case job.Missed && (job.Running || !job.Failed()): // otherwise the failure came after the gap
+		return resultMissed
+	case job.Blocked && !job.Failed():
+		return resultRefused
 	case job.Ended != nil:
 		return resultOfRun(*job.Ended)
 	case job.Running:
@@ -73,20 +79,22 @@ func resultOfEvent(e schedule.Event) result {
 		return resultMissed
 	case e.Kind == schedule.Refused:
 		return resultRefused
+	case e.Kind == schedule.Unstarted:
+		return resultUnstarted
 	case e.Running:
 		return resultRunning
 	}
 	return resultOfRun(e.LastRun)
 }
 
-// periodicJobs returns the current jobs of a lock that have --once-per, in the order in which they are due.
+// periodicJobs returns the current jobs of a lock that have --cron or --once-per, in the order in which they are due.
 func periodicJobs(s backend.Status) []schedule.Health {
 	jobs, _ := schedule.Jobs(s) // localProblems reports the error
 	return slices.DeleteFunc(jobs, func(job schedule.Health) bool { return job.Outdated })
 }
 
 // outcome returns the result of a lock, and a text about the run behind it. A periodic job counts before other runs, and
-// of several jobs the first with a bad result.
+// of several jobs the first with a bad result, or else with a refused start.
 func outcome(s backend.Status) (result, string) {
 	jobs := periodicJobs(s)
 	switch {
@@ -95,16 +103,38 @@ func outcome(s backend.Status) (result, string) {
 	case len(jobs) == 0:
 		return resultOfRun(*s.Last), briefRun(*s.Last)
 	}
-	job := jobs[max(0, slices.IndexFunc(jobs, func(job schedule.Health) bool { return resultOfJob(job).bad() }))]
-	run := "never"
-	if last := cmp.Or(job.Ended, job.Last); last != nil {
-		run = briefRun(*last)
+	i := slices.IndexFunc(jobs, func(job schedule.Health) bool { return resultOfJob(job).bad() })
+	if i < 0 {
+		i = slices.IndexFunc(jobs, func(job schedule.Health) bool { return job.Blocked })
 	}
-	run += ", due " + dueIn(job)
+	job := jobs[max(0, i)]
+	run := briefJob(job) + ", due " + dueIn(job)
 	if len(jobs) > 1 {
-		run += " (once per " + job.Period + ")"
+		run += " (" + scheduleOf(job) + ")"
 	}
 	return resultOfJob(job), run
+}
+
+// briefJob is briefRun for the last run of a job. It names the result of that run if the job has another.
+func briefJob(job schedule.Health) string {
+	last := cmp.Or(job.Ended, job.Last)
+	switch {
+	case job.Unstarted != nil:
+		return runAge(*job.Unstarted) + ", " + whyUnstarted(*job.Unstarted)
+	case last == nil:
+		return "never"
+	case last.Succeeded() && resultOfJob(job) != resultOK:
+		return "ok " + briefRun(*last)
+	}
+	return briefRun(*last)
+}
+
+// scheduleOf returns a text such as "once per day" or "cron 0 2 * * *".
+func scheduleOf(job schedule.Health) string {
+	if job.Cron != "" {
+		return "cron " + job.Cron
+	}
+	return "once per " + job.Period
 }
 
 // briefRun returns a text such as "12m ago, took 41s" or "12m ago, exit code 3 after 41s".
@@ -120,46 +150,11 @@ func briefRun(run backend.LastRun) string {
 
 // dueIn returns "now", or a text such as "in 3h12m".
 func dueIn(job schedule.Health) string {
-	if job.In <= 0 {
+	switch {
+	case job.RetryOnly:
+		return "now, with --retry-failed"
+	case job.In <= 0:
 		return "now"
 	}
 	return "in " + text.Short(job.In)
-}
-
-func describeEvent(e schedule.Event) string {
-	switch {
-	case e.Kind == schedule.Missed:
-		return "missed: no run in the period that ended about " + runAge(e.LastRun)
-	case e.Kind == schedule.Refused:
-		return "refused: a lock was busy, " + RunStart(e.LastRun)
-	case e.Running:
-		return "running, started " + RunStart(e.LastRun)
-	}
-	return describeRun(e.LastRun)
-}
-
-// describeTrouble says why a job has a bad result.
-func describeTrouble(job schedule.Health) string {
-	var s string
-	switch {
-	case resultOfJob(job) != resultMissed:
-		s = "its run " + RunStart(*job.Ended)
-		if r := job.Ended.Result; r == nil {
-			s += " has no result: its host or dlock crashed, or it lost the lock"
-		} else {
-			s += " ended with " + RunResult(*job.Ended)
-		}
-	case job.Last == nil:
-		s = "it has never started"
-	case job.In > 0:
-		s = "a whole period had no run before its start " + RunStart(*job.Last)
-	case job.Running:
-		s = "its run from " + RunStart(*job.Last) + " has not ended"
-	default:
-		s = fmt.Sprintf("its last run was %s (%s)", RunStart(*job.Last), RunResult(*job.Last))
-	}
-	if refused := job.Refused; refused != nil && (job.Last == nil || refused.Ago < job.Last.Ago) {
-		s += "; a start " + RunStart(*refused) + " found a lock busy"
-	}
-	return s
 }

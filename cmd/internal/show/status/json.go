@@ -46,8 +46,10 @@ type (
 	}
 	jsonJob struct {
 		Period      string      `json:"period"`
+		Cron        string      `json:"cron,omitempty"`
 		Due         float64     `json:"due_in_seconds"`
 		Result      result      `json:"result"`
+		Missed      bool        `json:"missed,omitempty"` // also if Result shows a later failure
 		Running     bool        `json:"running,omitempty"`
 		Outdated    bool        `json:"outdated,omitempty"`
 		LastStart   *jsonRun    `json:"last_start,omitempty"`
@@ -153,7 +155,8 @@ func toJSON(s backend.Status) jsonStatus {
 
 func jobToJSON(job schedule.Health) jsonJob {
 	j := jsonJob{
-		Period: job.Period, Due: job.In.Seconds(), Result: resultOfJob(job), Running: job.Running, Outdated: job.Outdated,
+		Period: job.Period, Cron: job.Cron, Due: job.In.Seconds(),
+		Result: resultOfJob(job), Missed: job.Missed, Running: job.Running, Outdated: job.Outdated,
 		LastStart: runToJSON(job.Last), LastSuccess: runToJSON(job.Success),
 	}
 	for _, e := range job.Events {

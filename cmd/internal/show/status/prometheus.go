@@ -29,7 +29,7 @@ var metrics = []metric{
 	{"dlock_lock_last_success_start_seconds", "Start of the last run that returned 0, as a Unix time.", successStart},
 	{"dlock_lock_last_run_duration_seconds", "Duration of the last run, unless it crashed or lost the lock.", ofLastRun(runDuration)},
 	{"dlock_lock_last_run_exit_code", "Exit code of the last run, unless it crashed or lost the lock.", ofLastRun(runExitCode)},
-	{"dlock_lock_next_due_seconds", "When a job with --once-per may run again, as a Unix time.", nextDue},
+	{"dlock_lock_next_due_seconds", "When a periodic job may run again, as a Unix time.", nextDue},
 	{"dlock_lock_problems", "Number of problems that dlock inspect shows.", func(s backend.Status) string { return strconv.Itoa(len(problems(s))) }},
 }
 
@@ -40,9 +40,9 @@ type jobMetric struct {
 }
 
 var jobMetrics = []jobMetric{
-	{"dlock_job_failed", "1 if the job's last run failed, timed out or crashed, else 0.",
+	{"dlock_job_failed", "1 if the job's last run failed, timed out or crashed, or its command cannot be started, else 0.",
 		func(_ backend.Status, job schedule.Health) string { return truth(job.Failed()) }},
-	{"dlock_job_missed", "1 if the job has missed a whole period, else 0.",
+	{"dlock_job_missed", "1 if the job has missed a scheduled time or a whole period, else 0.",
 		func(_ backend.Status, job schedule.Health) string { return truth(job.Missed) }},
 	{"dlock_job_last_start_seconds", "The job's last start, as a Unix time.",
 		func(_ backend.Status, job schedule.Health) string { return runStart(job.Last) }},

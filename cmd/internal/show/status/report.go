@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/locks/schedule"
 )
 
 // Report is the state of some locks at one moment.
@@ -17,6 +18,7 @@ type Report struct {
 	Time      time.Time
 	Locks     []backend.Status
 	Err       error // set if the service did not answer
+	Named     bool  // the user has asked for these locks
 	Path      bool  // the lock is that of flock(1) on a file, of which nothing is stored
 }
 
@@ -29,7 +31,7 @@ func Look(ctx context.Context, inspect Inspector, service backend.Limits, namesp
 	for i := range list {
 		list[i].Problems = append(slices.Clone(list[i].Problems), localProblems(list[i])...)
 	}
-	return Report{Service: service, Namespace: namespace, Time: time.Now(), Locks: list, Err: err}
+	return Report{Service: service, Namespace: namespace, Time: time.Now().In(schedule.HostZone()), Locks: list, Err: err, Named: len(names) > 0}
 }
 
 // The states of locks and holders.

@@ -132,13 +132,15 @@ func TestDescribeHolders(t *testing.T) {
 
 func TestDescribeRun(t *testing.T) {
 	for want, run := range map[string]backend.LastRun{
-		"ok in 41s, 12m ago on web2":                 {Host: "web2", Ago: 12*time.Minute + 50*time.Second, Result: &backend.Result{Took: 41 * time.Second}},
-		"exit code 3 after 1m01s, 3h ago on web2":    {Host: "web2", Ago: 3 * time.Hour, Result: &backend.Result{Took: 61 * time.Second, ExitCode: 3}},
-		"crashed, or lost the lock, 30s ago on web2": {Host: "web2", Ago: 30 * time.Second},
-		"crashed, or lost the lock, 3d3h ago":        {Ago: 75*time.Hour + time.Minute},
-		"crashed, or lost the lock, 0s ago":          {Ago: -time.Second},
+		"2027-01-04 02:47:10 on web2: ok in 41s":                          {Host: "web2", Ago: 12*time.Minute + 50*time.Second, Result: &backend.Result{Took: 41 * time.Second}},
+		"2027-01-04 03:00:00: failed, exit code 3 after 0s":               {Result: &backend.Result{ExitCode: 3}},
+		"2027-01-04 03:00:00: lost the lock, exit code 76 after 0s":       {Result: &backend.Result{ExitCode: 76}},
+		"2027-01-04 03:00:00: timed out, exit code 124 after 0s":          {Result: &backend.Result{ExitCode: 124}},
+		"2027-01-04 03:00:00: stopped by SIGKILL, exit code 137 after 0s": {Result: &backend.Result{ExitCode: 137}},
+		"2026-12-31 23:59:00: crashed, or lost the lock":                  {Ago: 75*time.Hour + time.Minute},
 	} {
-		if got := describeRun(run); got != want {
+		r := Report{Time: time.Date(2027, 1, 4, 3, 0, 0, 0, time.FixedZone("CET", 3600))}
+		if got := r.describeRun(run); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}

@@ -1,0 +1,56 @@
+package status
+
+import (
+	"testing"
+	"time"
+
+	"github.com/dlock/dlock/backend"
+)
+
+func TestCheckOfLockWithoutPeriod(t *testing.T) {
+	holder := func(kind backend.OwnerKind, held time.Duration) []backend.Holder {
+		return []backend.Holder{{Owner: backend.Owner{Kind: kind}, Held: held}}
+	}
+	for name, c := range map[string]struct {
+		result   *backend.Result
+		holders  []backend.Holder
+		reported bool
+	}{
+		"succeeded":         {&backend.Result{}, nil, false},
+		"an unknown result": {&backend.Result{ExitCode: backend.ExitUnknown}, nil, false},
+		"timed out":         {&backend.Result{ExitCode: 124}, nil, true},
+		"just restarted":    {nil, holder(backend.Run, 59*time.Minute), true},
+		"recovered":         {nil, holder(backend.Run, time.Hour), false},
+		"paused":            {nil, holder(backend.Detached, time.Hour), true},
+		"an earlier reader": {nil, holder(backend.Run, 3*time.Hour), true},
+	} {
+		locks := []backend.Status{{Holders: c.holders, Last: &backend.LastRun{Ago: 2 * time.Hour, Result: c.result}}}
+		named, listed := Report{Locks: locks, Named: true}.Check(), Report{Locks: locks}.Check()
+		if (len(named) > 0) != c.reported || len(listed) > 0 {
+			t.Errorf("%s: by name %v, otherwise %v", name, named, listed)
+		}
+	}
+}
+
+func TestCheckNamesTimeAndCause(t *testing.T) {
+	const (
+		monday = `{"token":"a","host":"web1","period":"1d","length":86400000000000,"cron":"0 2 * * *","late":600000000000,` +
+			`"to":"2027-01-05T02:00:00+01:00","started":"2027-01-04T01:00:01Z"`
+		missed = "missed (cron 0 2 * * *): no run has started for 2027-01-05 01:00 UTC (02:00 UTC+01:00); "
+	)
+	now := time.Date(2027, 1, 5, 1, 15, 0, 0, time.UTC)
+	for _, c := range []struct {
+		rest    string // of the record
+		holders []backend.Holder
+		want    Finding
+	}{
+		{`,"result":{"took":41000000000}}]}`, nil, Finding{Text: missed + "last run 2027-01-04 01:00:01 on web1: ok in 41s", Absent: true}},
+		{`}]}`, []backend.Holder{{Token: "a"}}, Finding{Text: missed + "its run from 2027-01-04 01:00:01 on web1 has not ended"}},
+	} {
+		record := &backend.PeriodRecord{Text: []byte(`{"version":3,"starts":[` + monday + c.rest), Now: now}
+		r := Report{Time: now, Locks: []backend.Status{{Holders: c.holders, Period: record}}}
+		if got := r.Check(); len(got) != 1 || got[0] != c.want {
+			t.Errorf("%+v, want %+v", got, c.want)
+		}
+	}
+}

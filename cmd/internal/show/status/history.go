@@ -1,0 +1,80 @@
+package status
+
+import (
+	"fmt"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/cmd/internal/job/session"
+	"github.com/dlock/dlock/internal/locks/schedule"
+)
+
+// ScheduledTime is the layout of a time of --cron.
+const ScheduledTime = "2006-01-02 15:04 MST"
+
+// clock returns what the clock of this host showed so long ago, as journalctl --since accepts it.
+func (r Report) clock(ago time.Duration) string { return r.Time.Add(-ago).Format(time.DateTime) }
+
+// scheduled returns a scheduled time in the zone of this host. It adds the time of the job's crontab, if that differs.
+func (r Report) scheduled(job schedule.Health, due time.Time) string {
+	text := due.In(r.Time.Location()).Format(ScheduledTime)
+	_, ours := job.Due.In(r.Time.Location()).Zone()
+	if _, theirs := job.Due.Zone(); theirs != ours {
+		text += due.In(time.FixedZone("", theirs)).Format(" (15:04 UTC-07:00)")
+	}
+	return text
+}
+
+// describeStart returns a text such as "2027-01-04 02:00:01 on web2".
+func (r Report) describeStart(run backend.LastRun) string {
+	if run.Host == "" {
+		return r.clock(run.Ago)
+	}
+	return r.clock(run.Ago) + " on " + run.Host
+}
+
+// describeRun returns a text such as "2027-01-04 02:00:01 on web2: ok in 41s".
+func (r Report) describeRun(run backend.LastRun) string {
+	return r.describeStart(run) + ": " + resultInWords(run)
+}
+
+// resultInWords is RunResult with the meaning of the exit code.
+func resultInWords(run backend.LastRun) string {
+	if run.Result == nil || run.Result.ExitCode <= 0 {
+		return RunResult(run)
+	}
+	words, code := string(resultOfRun(run)), run.Result.ExitCode
+	if code == session.ExitLost {
+		words = "lost the lock"
+	} else if signal := unix.SignalName(syscall.Signal(code - 128)); signal != "" {
+		words = "stopped by " + signal
+	}
+	return words + ", " + RunResult(run)
+}
+
+func whyUnstarted(start backend.LastRun) string {
+	why := "cannot be executed"
+	if start.Result.ExitCode == 127 {
+		why = "not found"
+	}
+	return fmt.Sprintf("command %s (exit code %d)", why, start.Result.ExitCode)
+}
+
+func (r Report) describeEvent(e schedule.Event) string {
+	switch {
+	case !e.Due.IsZero():
+		return e.Due.In(r.Time.Location()).Format(time.DateTime) + " missed: no run started in time"
+	case e.Kind == schedule.Missed:
+		return r.clock(e.Ago) + " missed: a whole period had no run"
+	case e.Kind == schedule.Refused:
+		return r.describeStart(e.LastRun) + ": refused, a lock was busy"
+	case e.Kind == schedule.Unstarted:
+		return r.describeStart(e.LastRun) + ": not started, " + whyUnstarted(e.LastRun)
+	case e.Running:
+		return r.describeStart(e.LastRun) + ": running"
+	}
+	return r.describeRun(e.LastRun)
+}

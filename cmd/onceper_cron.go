@@ -1,0 +1,110 @@
+package cmd
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/dlock/dlock/cmd/internal/show/status"
+	"github.com/dlock/dlock/internal/locks/schedule"
+)
+
+const (
+	defaultMaxLate = 10 * time.Minute
+
+	cronHint = "repeat the five time fields of the crontab in quotes, such as: --cron '0 2 * * 1-5'"
+)
+
+func (f *oncePerFlags) parseCron(flags flagSet, wait duration) (p schedule.Period, err error) {
+	for _, other := range []string{"once-per", "aligned", "period-offset"} {
+		if flags.Changed(other) {
+			return p, &exitError{
+				code: exitUsage, msg: fmt.Sprintf("--cron and --%s exclude each other: the expression already says when the job is due", other),
+				hint: "leave out --" + other,
+			}
+		}
+	}
+	if flags.Changed("max-late") && f.maxLate == 0 {
+		return p, usageError("--max-late must be longer than 0, since each start takes a moment; use a value such as 1m")
+	}
+	zone := schedule.HostZone()
+	if flags.Changed("time-zone") {
+		if zone, err = f.loadZone(); err != nil {
+			return p, err
+		}
+	}
+	late := cmp.Or(time.Duration(f.maxLate), defaultMaxLate) + time.Duration(wait)
+	if p, err = schedule.Cron(f.cron, zone, late); err == nil {
+		return p, nil
+	}
+	invalid := &exitError{code: exitUsage, msg: fmt.Sprintf("invalid --cron %.80q: %v", f.cron, err), hint: cronHint}
+	if errors.Is(err, schedule.ErrReboot) {
+		invalid.hint = "leave out --cron: dlock run --no-wait NAME -- COMMAND"
+	}
+	return p, invalid
+}
+
+// useCronDefaults keeps a job with --cron from waiting, unless a flag asks for that.
+func (o *runOptions) useCronDefaults(flags flagSet) {
+	waits := flags.Changed("wait") || o.maxWaiters > 0 || o.supersede
+	if o.oncePer.cron != "" && !waits && !flags.Changed("no-wait") {
+		o.noWait = true
+	}
+}
+
+// explainCronSkip says why a job with --cron does not start. Under cron, it is silent if another host has a healthy run.
+func (a *app) explainCronSkip(o *runOptions, summary *runSummary, by *schedule.Skip) {
+	if by.OtherZone {
+		a.ui.Warn(o.name, "skipped, since the run on %s had this schedule in another time zone; give all hosts the same --time-zone", by.Host)
+	}
+	due := by.Due.Format(status.ScheduledTime)
+	msg := alreadyRan(by) + ", which counts for " + due
+	if by.Running {
+		msg = fmt.Sprintf("the run for %s is still going, and started %s", due, status.RunStart(by.LastRun))
+	}
+	startedTwice := by.SameHost && !o.oncePer.options.RetryFailed
+	switch {
+	case by.Rescheduled:
+		msg += "; the new schedule is stored"
+	case startedTwice:
+		msg += "; if cron has started both, its times differ from --cron"
+	}
+	summary.Message = msg
+	a.printCronSkip(o.name, msg, startedTwice || (!by.Running && !by.Succeeded()))
+	if a.ui.Terminal && !by.Running {
+		a.ui.Print("hint", "", o.howToRun(by))
+	}
+}
+
+func (a *app) printCronSkip(name, msg string, needsAttention bool) {
+	switch {
+	case a.ui.Terminal || a.ui.CI:
+		a.ui.Print("", name, msg)
+	case needsAttention:
+		a.ui.Announce(name, "%s", msg)
+	default:
+		a.ui.Note(name, "%s", msg)
+	}
+}
+
+// excuseBusy turns a busy lock into a skip, if this time of --cron has its run or the previous run overruns briefly.
+func (a *app) excuseBusy(o *runOptions, summary *runSummary, busy *exitError) error {
+	switch r := busy.refusal; {
+	case r.Overrun:
+		summary.Message = "skipped, since the previous run is still going; " + busy.msg
+		a.printCronSkip(o.name, summary.Message, false)
+	case r.Started == nil:
+		busy.urgent = busy.urgent || a.ui.Terminal || a.ui.CI
+		return busy
+	case r.Started.Running:
+		a.explainCronSkip(o, summary, r.Started)
+	default:
+		return a.skipped(o, summary, r.Started)
+	}
+	code := o.skippedCode
+	if a.settings.flags.Changed("busy-exit-code") {
+		code = o.busyCode
+	}
+	return &exitError{code: int(code), outcome: outcomeBusy, refusal: busy.refusal}
+}

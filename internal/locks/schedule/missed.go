@@ -1,0 +1,121 @@
+package schedule
+
+import (
+	"slices"
+	"time"
+
+	"github.com/dlock/dlock/backend"
+)
+
+// gapShown is how long a job counts as missed after it has started again, so that an hourly check sees each gap.
+const gapShown = time.Hour
+
+// expectation says when the next start of a job should come. The zero value means that this is unknown.
+type expectation struct {
+	cron        string
+	due, missed time.Time
+}
+
+func (rec record) expected(length time.Duration) expectation {
+	a, starts := rec.Awaited, rec.startsOf(length)
+	first := expectation{a.Cron, a.Due, a.Asked.Add(a.Late)} // a first start is never late
+	if len(starts) == 0 {
+		if a.Length != length {
+			return expectation{}
+		}
+		return first
+	}
+	s := starts[0]
+	if a.Length == length && a.Asked.After(s.Started) && first.missed.Before(s.missedAt()) {
+		return first
+	}
+	return expectation{s.Cron, s.due(), s.missedAt()}
+}
+
+// overdue reports whether the job with this length of period is missed, and has not started since.
+func (rec record) overdue(length time.Duration, now time.Time) bool {
+	next := rec.expected(length)
+	if !next.missed.IsZero() && !now.Before(next.missed) {
+		return true
+	}
+	return next.cron == "" && slices.ContainsFunc(rec.unanswered(length), func(e event) bool {
+		isRetry := next.due.Equal(e.Until.time())
+		return !isRetry && !now.Before(e.Until.time())
+	})
+}
+
+// unanswered returns the starts that were due and did not run, since the job's newest run. The newest is the first.
+func (rec record) unanswered(length time.Duration) (events []event) {
+	starts := rec.startsOf(length)
+	for _, e := range rec.History {
+		if e.wasDue() && lengthOf(e.Period) == length && (len(starts) == 0 || starts[0].Started.Before(e.At.time())) {
+			events = append(events, e)
+		}
+	}
+	return events
+}
+
+// mayRunUntracked reports whether a release that records no starts may be running the job.
+func mayRunUntracked(lock backend.Status, length time.Duration, next expectation) bool {
+	old := lock.Last
+	if old == nil || old.Tracked || old.Ago/2 >= length {
+		return false
+	}
+	return next.cron == "" || old.Ago <= lock.Period.Now.Sub(next.due)+early
+}
+
+// missedAt returns when the start after s is too late. With --once-per, its period is then certainly over.
+func (s start) missedAt() time.Time {
+	switch {
+	case s.Cron != "":
+		return s.To.Add(s.Late)
+	case s.To.IsZero():
+		return s.due().Add(s.Length)
+	}
+	next := s.Length
+	if s.Period == "month" {
+		inside := s.To.UTC().Add(14 * time.Hour) // in every time zone
+		next = inside.AddDate(0, 1, 0).Sub(inside)
+	}
+	return s.To.Add(next + summerTime(s.Length))
+}
+
+// previous returns the start from which a gap before r counts. r is not among the starts yet.
+func (rec record) previous(r request) (start, bool) {
+	for _, s := range rec.Starts {
+		sameName := r.Cron != "" && !s.untracked()
+		hadCron := s.Cron != "" && r.ofSameJob(s)
+		if s.Length == r.Length || sameName || hadCron {
+			return s, true
+		}
+	}
+	return start{}, false
+}
+
+// noteGap stores that r ends a gap after an earlier start, if it does.
+func (rec *record) noteGap(earlier start, r request) {
+	next := rec.expected(earlier.Length)
+	gap := event{Kind: Missed, Period: r.Period, At: millisOf(next.due), Until: millisOf(r.Started), Scheduled: next.cron != ""}
+	missed := r.Started.After(next.missed)
+	if next.cron == "" {
+		gap.At = min(max(millisOf(next.missed), millisOf(r.From)), gap.Until-1)
+		if r.Cron == "" && !r.To.IsZero() && !earlier.To.IsZero() {
+			missed = r.From.Sub(earlier.To) >= max(shortestGap(r.Length)-summerTime(r.Length), r.Length/2)
+		}
+	}
+	if !missed {
+		return
+	}
+	rec.History = slices.DeleteFunc(rec.History, func(e event) bool { // a start that was taken back has noted the same gap
+		return e.Kind == Missed && lengthOf(e.Period) == r.Length && e.ended() > millisOf(earlier.Started)
+	})
+	rec.add(gap)
+}
+
+// summerTime returns by how much a change of summer time may stretch or shorten a window.
+func summerTime(length time.Duration) time.Duration {
+	if length > time.Hour {
+		return time.Hour
+	}
+	return 0
+}

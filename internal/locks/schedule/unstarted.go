@@ -1,0 +1,26 @@
+package schedule
+
+import (
+	"context"
+	"slices"
+)
+
+// Unstarted stores that dlock could not start the command of a periodic job, and exits with this code. The period stays
+// unused. Unstarted needs no lock.
+func (j *Job) Unstarted(ctx context.Context, exitCode int) error {
+	return j.update(ctx, minorLimit, func(rec *record, r request) error {
+		usedBy, _ := r.runOfPeriod(rec.Starts) // with a wrong clock, the period counts as having no run
+		r = rec.filed(r)
+		e := r.notRun(Unstarted)
+		e.ExitCode = exitCode
+		rec.expire(r.Started)
+		if usedBy != nil {
+			e.Until = 0
+		} else {
+			rec.await(r)
+		}
+		rec.History = slices.DeleteFunc(rec.History, e.ofSamePeriod)
+		rec.add(e)
+		return nil
+	})
+}
