@@ -110,8 +110,7 @@ func (o *acquireOptions) parse(flags flagSet, args []string) error {
 	if err := checkName(o.name); err != nil || !flags.Changed("token-file") {
 		return err
 	}
-	_, err := tokenFile{o.tokenFile, o.name}.Read()
-	return err
+	return tokenFile{o.tokenFile, o.name}.check()
 }
 
 // plan describes the lock of dlock acquire, with who as its holder.

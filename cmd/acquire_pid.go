@@ -11,6 +11,7 @@ import (
 	"github.com/dlock/dlock/cmd/internal/job/background"
 	"github.com/dlock/dlock/cmd/internal/job/interrupt"
 	"github.com/dlock/dlock/cmd/internal/job/session"
+	"github.com/dlock/dlock/internal/atomicfile"
 	"github.com/dlock/dlock/internal/locks"
 	"github.com/dlock/dlock/internal/locks/owner"
 	"github.com/dlock/dlock/internal/text"
@@ -29,6 +30,9 @@ func (a *app) acquireFor(o *acquireOptions) error {
 		return err
 	}
 	task := background.Task{Process: process, Subshells: owner.Subshells(process)}
+	if d, _ := atomicfile.FindDescriptor(o.tokenFile); d.Own && d.Number > syscall.Stderr {
+		task.Outputs = []int{d.Number}
+	}
 	if task.Target, err = a.settings.target(); err != nil {
 		return err
 	}

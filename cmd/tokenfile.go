@@ -62,10 +62,18 @@ func readTokenFile(path, name string, short bool) (string, error) {
 // tokenFile is the path of dlock acquire --token-file. It implements locks.TokenFile.
 type tokenFile struct{ path, lock string }
 
-// Read also checks that the file can be replaced without a loss.
-func (f tokenFile) Read() (string, error) {
+// check returns an error unless the file can be replaced without a loss.
+func (f tokenFile) check() error {
 	if err := atomicfile.Check(f.path); err != nil {
-		return "", usageError("--token-file: %v", err)
+		return usageError("--token-file: %v", err)
+	}
+	_, err := f.Read()
+	return err
+}
+
+func (f tokenFile) Read() (string, error) {
+	if _, found := atomicfile.FindDescriptor(f.path); found {
+		return "", nil // it may be a pipe or a log, and Write replaces nothing there
 	}
 	token, err := readTokenFile(f.path, f.lock, false)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

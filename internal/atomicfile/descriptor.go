@@ -81,8 +81,20 @@ func (d Descriptor) check() error {
 	return nil
 }
 
-// Open returns a file that adds to what the descriptor has received. Closing it leaves the descriptor open.
-func (d Descriptor) Open() (*os.File, error) {
+// Create is like os.Create, except that it keeps the earlier output of a descriptor. The file is not written atomically.
+func Create(path string) (*os.File, error) {
+	d, found := FindDescriptor(path)
+	if !found {
+		return os.Create(path)
+	}
+	if err := d.check(); err != nil {
+		return nil, err
+	}
+	return d.open()
+}
+
+// open returns a file that adds to what the descriptor has received. Closing it leaves the descriptor open.
+func (d Descriptor) open() (*os.File, error) {
 	if !d.Own {
 		return os.OpenFile(d.path, os.O_WRONLY|os.O_APPEND|unix.O_NOCTTY, 0)
 	}
@@ -95,7 +107,7 @@ func (d Descriptor) Open() (*os.File, error) {
 }
 
 func (d Descriptor) stream(write func(io.Writer) error) error {
-	f, err := d.Open()
+	f, err := d.open()
 	if err != nil {
 		return err
 	}
