@@ -6,7 +6,6 @@ import (
 	"io"
 	"strings"
 	"sync"
-	"text/tabwriter"
 	"time"
 
 	"github.com/HdrHistogram/hdrhistogram-go"
@@ -235,14 +234,8 @@ func (r Report) MarshalJSON() ([]byte, error) {
 
 // WriteText prints the tables, and ends with the verdict on each service.
 func (r Report) WriteText(out io.Writer) error {
-	w := tabwriter.NewWriter(out, 0, 8, 2, ' ', 0)
 	for _, t := range r.tables() {
-		fmt.Fprintln(w, t.title)
-		for _, row := range append([][]string{t.head}, t.rows...) {
-			fmt.Fprintln(w, strings.Join(row, "\t"))
-		}
-		fmt.Fprintln(w)
-		if err := w.Flush(); err != nil {
+		if _, err := fmt.Fprintf(out, "%s\n%s\n\n", t.title, strings.Join(t.lines(), "\n")); err != nil {
 			return err
 		}
 	}

@@ -2,7 +2,11 @@ package bench
 
 import (
 	"fmt"
+	"slices"
+	"strings"
+	"text/tabwriter"
 	"time"
+	"unicode/utf8"
 )
 
 // table shows one workload.
@@ -11,6 +15,43 @@ type table struct {
 	head  []string
 	rows  [][]string // the first cell names the service
 	chart []series
+}
+
+// tableWidth is the width of a usual terminal, in columns.
+const tableWidth = 80
+
+// lines formats the table as text. If it is too wide, a long address gets its own line above its figures.
+func (t *table) lines() []string {
+	rows := append([][]string{t.head}, t.rows...)
+	tooWide := func(line string) bool { return utf8.RuneCountInString(line) > tableWidth }
+	if lines := align(rows); !slices.ContainsFunc(lines, tooWide) {
+		return lines
+	}
+	narrow := slices.Clone(rows)
+	for i, row := range rows {
+		if len(row[0]) > len(flockLabel) {
+			narrow[i] = append([]string{""}, row[1:]...)
+		}
+	}
+	var lines []string
+	for i, line := range align(narrow) {
+		if service := rows[i][0]; narrow[i][0] == "" && service != rows[i-1][0] {
+			lines = append(lines, service)
+		}
+		lines = append(lines, line)
+	}
+	return lines
+}
+
+// align returns one line for each row, with the cells in columns.
+func align(rows [][]string) []string {
+	var text strings.Builder
+	w := tabwriter.NewWriter(&text, 0, 8, 2, ' ', 0)
+	for _, row := range rows {
+		fmt.Fprintln(w, strings.Join(row, "\t"))
+	}
+	_ = w.Flush() // writing to memory does not fail
+	return strings.SplitN(strings.TrimSuffix(text.String(), "\n"), "\n", len(rows))
 }
 
 // series is one row of a chart.
@@ -46,7 +87,7 @@ func (r Report) tables() []table {
 		head:  []string{"SERVICE", "CLIENTS", "PAIRS/S", "P50", "P90", "P99", "MAX"},
 	}
 	contention := table{
-		title: fmt.Sprintf("Contention: %d clients share a lock, with jobs of %v. Time from one job to the next", r.Clients, time.Duration(r.Hold)),
+		title: fmt.Sprintf("Contention: %d clients share a lock for jobs of %v. Time between two jobs", r.Clients, time.Duration(r.Hold)),
 		head:  []string{"SERVICE", "TURNS", "P50", "P90", "P99", "MAX", "FAIRNESS", "DRAIN", "REQUESTS"},
 	}
 	processes := table{

@@ -236,7 +236,15 @@ func (a *app) printBench(o *benchOptions, r bench.Report) error {
 		e.SetIndent("", "  ")
 		return e.Encode(r)
 	}
-	return r.WriteText(a.stdout)
+	var report strings.Builder
+	_ = r.WriteText(&report) // writing to memory does not fail
+	sc := terminal.ScreenOf(a.stdout)
+	var lines []string
+	for line := range strings.SplitSeq(report.String(), "\n") {
+		lines = append(lines, sc.Wrap("", line, 2)...)
+	}
+	_, err := io.WriteString(a.stdout, strings.Join(lines, "\n"))
+	return err
 }
 
 // benchVerdict returns an error if a service is not safe or could not be measured.
@@ -271,7 +279,7 @@ func (p *pageFile) write(r bench.Report) error {
 		return nil
 	}
 	host, _ := os.Hostname()
-	heading := fmt.Sprintf("%s, %s, %s/%s, %d processors, dlock %s", host, time.Now().Format("2 January 2006 15:04 MST"),
+	heading := fmt.Sprintf("%s, %s, %s/%s, %d CPUs, dlock %s", host, time.Now().Format("2 January 2006 15:04 MST"),
 		runtime.GOOS, runtime.GOARCH, runtime.NumCPU(), version())
 	return errors.Join(r.WriteHTML(io.Writer(p.File), heading), p.Close())
 }

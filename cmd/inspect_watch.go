@@ -20,15 +20,20 @@ type watcher struct {
 	opts    *inspectOptions
 	read    func(context.Context) status.Report
 	display *status.Display // nil if the output is not redrawn in place
+	keys    terminal.Keyboard
 }
 
-// watch shows the locks until a signal ends dlock.
+// keyInterval is how often the display looks for the key q.
+const keyInterval = 100 * time.Millisecond
+
+// watch shows the locks until the user presses q, or a signal ends dlock.
 func (a *app) watch(o *inspectOptions, read func(context.Context) status.Report) error {
 	w := &watcher{app: a, opts: o, read: read}
 	wanted := []os.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT}
 	if o.format == formatText && o.output == "" && terminal.IsTerminal(a.stdout) && os.Getenv("TERM") != "dumb" {
 		w.display = &status.Display{Out: a.stdout, Details: len(o.names) > 0}
-		defer w.display.Leave()
+		w.keys.In = a.stdin
+		defer w.restoreTerminal()
 		wanted = append(wanted, syscall.SIGTSTP, syscall.SIGCONT, syscall.SIGWINCH)
 	}
 	wanted = slices.DeleteFunc(wanted, signal.Ignored) // nohup(1) ignores SIGHUP
@@ -40,7 +45,7 @@ func (a *app) watch(o *inspectOptions, read func(context.Context) status.Report)
 	return w.run(signals)
 }
 
-// run refreshes the output at each interval, and handles signals meanwhile.
+// run refreshes the output at each interval, and handles keys and signals meanwhile.
 func (w *watcher) run(signals <-chan os.Signal) error {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
@@ -49,9 +54,17 @@ func (w *watcher) run(signals <-chan os.Signal) error {
 	go look()
 	next := time.NewTimer(time.Duration(w.opts.interval))
 	defer next.Stop()
+	var keyCheck <-chan time.Time
+	if w.display != nil {
+		keyCheck = time.Tick(keyInterval)
+	}
 	first := true
 	for {
 		select {
+		case <-keyCheck:
+			if w.keys.Pressed('q') {
+				return nil
+			}
 		case r := <-looked:
 			if first && r.Err != nil {
 				return r.Err
@@ -78,10 +91,15 @@ func (w *watcher) signalled(sig syscall.Signal) error {
 	case syscall.SIGWINCH, syscall.SIGCONT:
 		return w.display.Redraw()
 	case syscall.SIGTSTP:
-		w.display.Leave()
+		w.restoreTerminal()
 		return syscall.Kill(os.Getpid(), syscall.SIGSTOP)
 	}
 	return &interrupt.SignalError{Signal: sig}
+}
+
+func (w *watcher) restoreTerminal() {
+	w.keys.Restore()
+	w.display.Leave()
 }
 
 // show prints a report. If the service failed, it says so, and watching continues.

@@ -319,6 +319,7 @@ func TestWatchRedrawsInPlace(t *testing.T) {
 	})
 
 	m.do("send-keys", "C-c")
+	m.awaitWords("before", "ready>") // until then, dlock reads the keys
 	m.typed("echo code $?")
 	screen = m.awaitWords("before", "code 130\nready>")
 	if strings.Contains(screen, "NAME") {
@@ -371,6 +372,6 @@ func TestWatchStopsAndContinues(t *testing.T) {
 	}
 	m.typed("fg")
 	m.awaitWords("state", token)
-	m.do("send-keys", "C-c")
+	m.do("send-keys", "q")
 	m.awaitWords("Stopped", "ready>")
 }

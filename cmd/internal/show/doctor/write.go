@@ -3,6 +3,7 @@ package doctor
 import (
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/cmd/internal/show/status"
@@ -19,29 +20,28 @@ func WriteJSON(out io.Writer, limits backend.Limits, place []backend.Location, c
 	}{status.ServiceOf(limits), place, checks}, true)
 }
 
-// Write writes the results for people: a line per check, and hints.
+// Write writes the results for people: each check with its hint. On a terminal, long lines wrap between words.
 func Write(out io.Writer, sc terminal.Screen, limits backend.Limits, place []backend.Location, checks []backend.Check) error {
 	styles := map[backend.Level]terminal.Style{backend.OK: terminal.Green, backend.Warn: terminal.Yellow, backend.Fail: terminal.Red}
 	widest := 0
 	for _, c := range checks {
 		widest = max(widest, terminal.Width(c.Name))
 	}
-	head := "lock service: " + text.Safe(status.DescribeService(limits)) + "\n"
+	lines := sc.Wrap("lock service: ", text.Safe(status.DescribeService(limits)), 4)
 	for _, l := range place {
-		head += text.Safe(fmt.Sprintf("  %s: %s (%s)", l.What, l.Value, l.Source)) + "\n"
-	}
-	if _, err := io.WriteString(out, head); err != nil {
-		return err
+		lines = append(lines, sc.Wrap("  ", text.Safe(fmt.Sprintf("%s: %s (%s)", l.What, l.Value, l.Source)), 4)...)
 	}
 	for _, c := range checks {
-		level := sc.Paint(styles[c.Level], fmt.Sprintf("%-4s", c.Level))
-		line := fmt.Sprintf("%s  %-*s  %s\n", level, widest, c.Name, text.Safe(c.Text))
+		level := fmt.Sprintf("%-4s", c.Level)
+		head := fmt.Sprintf("%s  %-*s  ", level, widest, c.Name)
+		indent := terminal.Width(head)
+		wrapped := sc.Wrap(head, text.Safe(c.Text), indent)
+		wrapped[0] = sc.Paint(styles[c.Level], level) + wrapped[0][len(level):] // Wrap would count the colour codes as text
+		lines = append(lines, wrapped...)
 		if c.Hint != "" {
-			line += fmt.Sprintf("      %*s  hint: %s\n", widest, "", text.Safe(c.Hint))
-		}
-		if _, err := io.WriteString(out, line); err != nil {
-			return err
+			lines = append(lines, sc.Wrap(strings.Repeat(" ", indent), "hint: "+text.Safe(c.Hint), indent)...)
 		}
 	}
-	return nil
+	_, err := fmt.Fprintln(out, strings.Join(lines, "\n"))
+	return err
 }
