@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"strings"
 
 	"github.com/goreleaser/nfpm/v2"
 	_ "github.com/goreleaser/nfpm/v2/apk"
@@ -103,6 +104,9 @@ func write(config *nfpm.Config, format, dir string) error {
 	if err != nil {
 		return err
 	}
+	if format == "apk" {
+		useAlpineSuffix(info)
+	}
 	name := filepath.Join(dir, packager.ConventionalFileName(nfpm.WithDefaults(info)))
 	f, err := os.Create(name)
 	if err != nil {
@@ -113,4 +117,16 @@ func write(config *nfpm.Config, format, dir string) error {
 	}
 	fmt.Println(name)
 	return nil
+}
+
+// useAlpineSuffix rewrites the TIME.gCOMMIT of an untagged build, which apk cannot sort. Its suffix _preTIME comes before
+// the release, and _pTIME comes after it.
+func useAlpineSuffix(info *nfpm.Info) {
+	if time, _, untagged := strings.Cut(info.Prerelease, ".g"); untagged {
+		info.Prerelease = "pre" + time
+	}
+	if time, _, untagged := strings.Cut(info.VersionMetadata, ".g"); untagged {
+		info.Prerelease = "p" + time
+		info.VersionMetadata = ""
+	}
 }
