@@ -216,6 +216,20 @@ func TestCommandThatCannotStart(t *testing.T) {
 	}
 }
 
+// TestCoarseClockKeepsTheOrder lets each host read an earlier time from the service than the one before.
+func TestCoarseClockKeepsTheOrder(t *testing.T) {
+	s, two := &service{}, cronIn(t, "0 2 * * *", time.UTC)
+	s.refuse(t, two.at("2h0m0.9s"))
+	s.mustRun(t, two.at("2h0m0.5s").failing())
+	if s.onlyJob(t, "3h").Blocked {
+		t.Error("the run came after the refusal")
+	}
+	s.refuse(t, two.at("2h").retrying())
+	if !s.onlyJob(t, "3h").Blocked {
+		t.Error("the refusal came after the run")
+	}
+}
+
 // TestEditsNeverFillTheRecord uses the longest expressions and host names, with one command and with many.
 func TestEditsNeverFillTheRecord(t *testing.T) {
 	for _, commands := range []int{1, 100} {

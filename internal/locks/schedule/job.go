@@ -104,7 +104,8 @@ func (j *Job) Claim(ctx context.Context, last *backend.LastRun) (skip *Skip, err
 		return nil
 	})
 	if skip != nil {
-		return skip, nil // only a repair may have failed
+		skip.Rescheduled = skip.Rescheduled && err == nil
+		return skip, nil // only that or a repair may have failed
 	}
 	return nil, err
 }

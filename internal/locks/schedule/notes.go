@@ -131,6 +131,9 @@ func (rec *record) begin(r request, starts []start) (sharesName bool) {
 		rec.takeOver(r)
 	}
 	rec.expire(r.Started)
+	for i, e := range rec.History { // by a coarse clock, r could seem older than a refusal before it
+		rec.History[i].At = min(e.At, millisOf(r.Started))
+	}
 	rec.Retry = slices.DeleteFunc(rec.Retry, func(period string) bool {
 		return lengthOf(period) == r.Length || len(rec.startsOf(lengthOf(period))) == 0
 	})

@@ -47,7 +47,8 @@ func (j *Job) Refuse(ctx context.Context, holders []backend.Holder) (Refusal, er
 			return err
 		})
 		if refusal.Started != nil {
-			return refusal, nil // only the write of a new expression may have failed
+			refusal.Started.Rescheduled = refusal.Started.Rescheduled && err == nil
+			return refusal, nil
 		}
 		if err != nil {
 			return Refusal{Warn: true}, err
@@ -118,7 +119,7 @@ func (rec *record) refuse(r request, running *start) (Refusal, error) {
 	if rec.overdue(r.Length, r.Started) {
 		return Refusal{}, nil
 	}
-	e := r.notRun(Refused)
+	e := rec.notRun(r, Refused)
 	if _, noted := rec.newest(r.Length, e.ofSamePeriod); !noted {
 		rec.add(e)
 	}
@@ -142,9 +143,15 @@ func (r request) runOfPeriod(starts []start) (*start, error) {
 	return usedBy, err
 }
 
-// notRun returns the event of a start that was due.
-func (r request) notRun(kind EventKind) event {
-	return event{Kind: kind, Period: r.Period, At: millisOf(r.Started), Host: briefHost(r.Host), Until: millisOf(r.due())}
+// notRun returns the event of a start that was due. It is newer than the stored starts, even if the service's clock is coarse.
+func (rec record) notRun(r request, kind EventKind) event {
+	e := event{Kind: kind, Period: r.Period, At: millisOf(r.Started), Host: briefHost(r.Host), Until: millisOf(r.due())}
+	for _, s := range rec.Starts {
+		if s.Started.Sub(r.Started) < clockNoise {
+			e.At = max(e.At, millisOf(s.Started)+1)
+		}
+	}
+	return e
 }
 
 func (e event) ofSamePeriod(other event) bool {
@@ -160,7 +167,7 @@ func (rec *record) noteRefusal(r request, id string) (warn bool) {
 	case r.Cron != "":
 		asked = asked.Add(early)
 	}
-	e := r.notRun(Refused)
+	e := rec.notRun(r, Refused)
 	e.ID = id
 	rec.expire(r.Started)
 	rec.await(r)

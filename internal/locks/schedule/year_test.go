@@ -66,7 +66,10 @@ func (s *service) job(a attempt) *Job {
 	s.tokens++
 	s.Now = a.asked.Add(a.waited)
 	req := backend.Request{Token: strconv.Itoa(s.tokens), Owner: backend.Owner{Host: s.host}}
-	return &Job{store: s, inspect: s.inspect, request: a.request(req, []string{a.command}, a.asked.Add(a.skew)), waited: func() time.Duration { return a.waited }}
+	return &Job{
+		store: s, inspect: s.inspect, limit: 10 * time.Second,
+		request: a.request(req, []string{a.command}, a.asked.Add(a.skew)), waited: func() time.Duration { return a.waited },
+	}
 }
 
 // run does what dlock run does under its lock, and reports whether the command ran.
