@@ -141,7 +141,7 @@ FULLFLAGS = -vet=off -tags full -count=1 -timeout 120m
 RACE = CGO_ENABLED=1 DLOCK_FULL=1 go test $(FULLFLAGS) -parallel 4 -race -skip '$(SEARCHES)'
 
 # These searches compare with a model, so the race detector would only slow them down.
-SEARCHES = ^(TestExploreAll|TestEveryOrderOf.*|TestYear|TestTheModelFindsWrongScripts)$$
+SEARCHES = ^(TestExploreAll|TestEveryOrderOf.*|TestYear|TestYearWithCron|TestTheModelFindsWrongScripts)$$
 
 # As in "make test", the heavy packages never run beside the others. A stage that fails does not stop the next one.
 full:
