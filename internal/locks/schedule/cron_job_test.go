@@ -224,9 +224,9 @@ func TestCoarseClockKeepsTheOrder(t *testing.T) {
 	if s.onlyJob(t, "3h").Blocked {
 		t.Error("the run came after the refusal")
 	}
-	s.refuse(t, two.at("2h").retrying())
-	if !s.onlyJob(t, "3h").Blocked {
-		t.Error("the refusal came after the run")
+	err := s.job(two.at("2h").retrying()).Unstarted(t.Context(), 127)
+	if err != nil || s.onlyJob(t, "3h").Unstarted == nil {
+		t.Errorf("the retry came after the run: %v", err)
 	}
 }
 
