@@ -27,11 +27,11 @@ const forgetExamples = `  dlock forget deploy-4711                     remove on
   dlock forget --older-than 30d                remove them`
 
 const forgetLong = `Remove all that the lock service stores about free locks: the last run, and the
-periods of --once-per. A lock that is held or waited for is never removed.
+starts of periodic jobs. A lock that is held or waited for is never removed.
 Fencing tokens keep growing if a name is used again.
 
 --older-than counts from the end of the last run, or from the last dlock acquire
-or dlock release. It keeps a lock whose job with --once-per is not due yet.
+or dlock release. It keeps a lock whose periodic job is not due yet.
 
 Exit codes:
   0    done` + commonExitCodes + `

@@ -1,6 +1,7 @@
 package cmd
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -10,32 +11,55 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// flagGroups sorts the flags in help texts. Flags that are not listed come first.
-var flagGroups = []struct {
-	title string
-	flags []string
-}{
-	{"Waiting", []string{"no-wait", "wait", "max-waiters", "replace", "busy-exit-code"}},
-	{"Sharing", []string{"shared", "exclusive", "slots"}},
-	{"Which locks", []string{"also", "also-shared", "path", "token", "token-file"}},
-	{"The job", []string{"max-run", "grace", "background", "reason", "report"}},
-	{"Periodic jobs", []string{"cron", "max-late", "once-per", "time-zone", "aligned", "retry-failed", "skipped-exit-code", "min-hold"}},
-	{"The lease", []string{"ttl"}},
-	{"Common", []string{"backend", "backend-file", "quiet", "verbose", "help", "version"}},
-	{"Advanced", []string{"on-lost", "reentrant", "report-fd", "namespace", "log-format"}},
+// flagGroups sorts the flags in help texts, the common ones first. The help leaves out a flag that is not listed.
+var flagGroups = []struct{ title, flags string }{
+	{"Flags", "pid force yes check watch interval older-than dry-run strict workload duration clients hold json format output html"},
+	{"Waiting", "no-wait nonblock wait max-waiters busy-exit-code conflict-exit-code"},
+	{"Periodic jobs", "cron max-late time-zone retry-failed once-per skipped-exit-code"},
+	{"The job", "max-run grace reason report command close no-fork"},
+	{"Lock service", "backend backend-file outage ttl"},
+	{"Sharing", "shared exclusive slots pool"},
+	{"Which locks", "also also-shared path token token-file fd unlock"},
+	{"Output", "quiet verbose log-format help version"},
+	{"Newer runs win", "supersede replace"},
+	{"Processes and signals", "background kill-mode stop-signal"},
+	{"Advanced", "aligned period-offset min-hold reentrant namespace report-fd on-lost now fcntl start length"},
 }
+
+// everydayFlags is the annotation that lists the flags for -h. Without it, -h is the same as --help.
+const everydayFlags = "everyday flags"
 
 // helpWidth is the width of a terminal, in columns.
 const helpWidth = 80
 
-// printHelp prints examples, usage, description, flags and exit codes.
-func printHelp(c *cobra.Command, _ []string) {
-	out := c.OutOrStdout()
+// helpFunc returns cobra's help function for a command line. pflag does not record whether the user wrote -h or --help.
+func helpFunc(args []string) func(*cobra.Command, []string) {
+	return func(c *cobra.Command, _ []string) {
+		short := c.Flags().Changed("help") && !slices.Contains(args, "--help")
+		if short && c.Annotations[everydayFlags] != "" {
+			printShortHelp(c.OutOrStdout(), c)
+		} else {
+			printHelp(c.OutOrStdout(), c)
+		}
+	}
+}
+
+// printShortHelp prints one screen: examples, the first form and paragraph, and the everyday flags.
+func printShortHelp(out io.Writer, c *cobra.Command) {
+	form, _, _ := strings.Cut(c.UseLine(), "\n")
+	about, _, _ := strings.Cut(c.Long, "\n\n")
+	fmt.Fprintf(out, "Examples:\n%s\n\nUsage:\n  %s\n\n%s\n", c.Example, form, about)
+	printGroup(out, c, "Everyday flags", c.Annotations[everydayFlags])
+	fmt.Fprintf(out, "\nAll flags and the exit codes: %s --help\n%s\n", c.CommandPath(), manualLine(c))
+}
+
+// printHelp prints examples, usage, description, all flags and exit codes.
+func printHelp(out io.Writer, c *cobra.Command) {
 	about, exitCodes, _ := strings.Cut(c.Long, "Exit codes:\n")
 	if c.Example != "" {
 		fmt.Fprintf(out, "Examples:\n%s\n\n", c.Example)
 	}
-	fmt.Fprintf(out, "Usage:\n  %s\n\n%s\n", c.UseLine(), strings.TrimSpace(about))
+	fmt.Fprintf(out, "Usage:\n  %s\n\n%s\n", c.UseLine(), cmp.Or(strings.TrimSpace(about), c.Short+"."))
 	if c.HasAvailableSubCommands() {
 		fmt.Fprint(out, "\nCommands:\n")
 		for _, sub := range c.Commands() {
@@ -44,41 +68,43 @@ func printHelp(c *cobra.Command, _ []string) {
 			}
 		}
 	}
-	printFlags(out, c)
+	for _, g := range flagGroups {
+		printGroup(out, c, g.title, g.flags)
+	}
 	if exitCodes != "" {
 		fmt.Fprintf(out, "\nExit codes:\n%s\n", exitCodes)
 	}
+	fmt.Fprintf(out, "\n%s\n", manualLine(c))
 }
 
-func printFlags(out io.Writer, c *cobra.Command) {
-	var listed []string
-	for _, g := range flagGroups {
-		listed = append(listed, g.flags...)
+// manualLine says where to read more about c.
+func manualLine(c *cobra.Command) string {
+	if !c.IsAvailableCommand() { // dlock help has no page
+		c = c.Root()
 	}
-	other := pflag.NewFlagSet("", pflag.ContinueOnError)
-	c.LocalFlags().VisitAll(func(f *pflag.Flag) {
-		if !slices.Contains(listed, f.Name) {
-			other.AddFlag(f)
-		}
-	})
-	printGroup(out, "Flags", other)
-	for _, g := range flagGroups {
-		group := pflag.NewFlagSet("", pflag.ContinueOnError)
-		group.SortFlags = false
-		for _, name := range g.flags {
-			if f := c.Flag(name); f != nil {
-				group.AddFlag(f)
+	return "Manual: man " + strings.ReplaceAll(c.CommandPath(), " ", "-") + ", and README.md in /usr/share/doc/dlock or a clone"
+}
+
+// printGroup prints those of the named flags that c has.
+func printGroup(out io.Writer, c *cobra.Command, title, names string) {
+	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
+	flags.SortFlags = false
+	for name := range strings.FieldsSeq(names) {
+		if f := c.Flag(name); f != nil && f.Name == name { // Flag also finds the spellings of flock(1)
+			shown := *f
+			if f.Value.Type() == "bool" {
+				shown.Value = plainSwitch{f.Value}
 			}
+			flags.AddFlag(&shown)
 		}
-		printGroup(out, g.title, group)
 	}
-}
-
-func printGroup(out io.Writer, title string, flags *pflag.FlagSet) {
 	if flags.HasAvailableFlags() {
 		fmt.Fprintf(out, "\n%s:\n%s", title, flags.FlagUsagesWrapped(helpWidth))
 	}
 }
+
+// plainSwitch hides the method IsBoolFlag, for which pflag would print "[=true|false]" after the flag's name.
+type plainSwitch struct{ pflag.Value }
 
 // newHelpCmd is cobra's help command, but an unknown subcommand is an error.
 func newHelpCmd() *cobra.Command {

@@ -2,25 +2,74 @@ package cmd
 
 import (
 	"bytes"
+	"regexp"
 	"strings"
 	"testing"
 	"unicode/utf8"
+
+	"github.com/spf13/pflag"
 )
 
 func TestAllHelpFits80Columns(t *testing.T) {
-	lines := [][]string{{"--help"}, {"help", "help"}}
+	lines := [][]string{{"--help"}, {"help", "help"}, {"run", "-h"}}
 	for _, name := range namesOf(Root()) {
 		lines = append(lines, []string{name, "--help"})
 	}
 	for _, args := range lines {
-		var help bytes.Buffer
-		if code := Main(args, nil, &help, &help); code != 0 || !strings.Contains(help.String(), "Usage:") {
-			t.Fatalf("dlock %v: exit code %d: %s", args, code, &help)
-		}
-		for line := range strings.SplitSeq(help.String(), "\n") {
+		for line := range strings.SplitSeq(helpOf(t, args...), "\n") {
 			if width := utf8.RuneCountInString(line); width > 80 || strings.Contains(line, "\t") {
 				t.Errorf("dlock %v: %d columns: %s", args, width, line)
 			}
 		}
 	}
+}
+
+func TestEveryFlagHasOneGroup(t *testing.T) {
+	root := Root()
+	for _, c := range append(root.Commands(), root) {
+		help := helpOf(t, append(strings.Fields(c.CommandPath())[1:], "--help")...)
+		c.LocalFlags().VisitAll(func(f *pflag.Flag) {
+			if n := len(flagLine(f.Name).FindAllString(help, -1)); n != 1 && !f.Hidden {
+				t.Errorf("%s --help lists --%s %d times; name it once in flagGroups", c.CommandPath(), f.Name, n)
+			}
+		})
+	}
+}
+
+func TestShortHelpOfRunFitsOneScreen(t *testing.T) {
+	for _, args := range [][]string{{"run", "-h"}, {"exec", "-nh"}, {"-q", "run", "-h"}} {
+		help := helpOf(t, args...)
+		if lines := strings.Count(help, "\n"); lines > 40 {
+			t.Errorf("dlock %v: %d lines:\n%s", args, lines, help)
+		}
+		for _, want := range []string{"dlock run --cron '", "--no-wait", "--max-run D", "--cron EXPR", "dlock run --help", "man dlock-run"} {
+			if !strings.Contains(help, want) {
+				t.Errorf("dlock %v lacks %q", args, want)
+			}
+		}
+	}
+}
+
+func TestHelpListsCommonFlagsFirst(t *testing.T) {
+	help := helpOf(t, "help", "run")
+	beforeRare := flagLine("(kill-mode|stop-signal|period-offset|pool|supersede|min-hold|on-lost)").Split(help, 2)[0]
+	for _, name := range []string{"no-wait", "wait", "cron", "once-per", "max-run", "backend"} {
+		if !flagLine(name).MatchString(beforeRare) {
+			t.Errorf("a rare flag comes before --%s", name)
+		}
+	}
+}
+
+func helpOf(t *testing.T, args ...string) string {
+	t.Helper()
+	var help bytes.Buffer
+	if code := Main(args, nil, &help, &help); code != 0 || !strings.Contains(help.String(), "Usage:") {
+		t.Fatalf("dlock %v: exit code %d: %s", args, code, &help)
+	}
+	return help.String()
+}
+
+// flagLine matches the line that begins the help of a flag.
+func flagLine(name string) *regexp.Regexp {
+	return regexp.MustCompile(`(?m)^  (-\w, | {4})--` + name + ` `)
 }

@@ -58,7 +58,7 @@ locks. With names, show all details.
   dlock inspect nightly             one lock and its queue
   dlock inspect --check             only what needs attention, for cron
   dlock inspect --path FILE         the lock of flock(1) on a file or directory
-  dlock inspect --watch             refresh every two seconds, until Ctrl-C
+  dlock inspect --watch             refresh every two seconds, until you press q
   dlock inspect --watch --json      the same for programs, one object per line
   dlock inspect --format prometheus --output locks.prom
 
@@ -102,7 +102,7 @@ func newInspectCmd(a *app, runF func(*inspectOptions) error) *cobra.Command {
 	flags.BoolVar(&o.health, "check", false, "print only failed or missed periodic jobs and problems, and exit with 1 if there are any")
 	flags.BoolVar(&o.json, "json", false, "print JSON")
 	flags.StringVar(&o.format, "format", formatText, "`FORMAT`: text, json or prometheus")
-	flags.BoolVar(&o.watch, "watch", false, "refresh until Ctrl-C")
+	flags.BoolVar(&o.watch, "watch", false, "refresh until q or Ctrl-C")
 	flags.Var(&o.interval, "interval", "with --watch: refresh every `D`")
 	flags.StringVar(&o.output, "output", "", "write to `FILE`, and replace it atomically")
 	completeValues(c, "format", inspectFormats...)

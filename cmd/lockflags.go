@@ -145,7 +145,7 @@ func (f *lockFlags) mode() backend.Mode {
 const defaultGrace = duration(locks.DefaultGrace)
 
 // graceLimit ends the help of --grace.
-const graceLimit = ". If the lock is lost, at most a third of the TTL ($DLOCK_GRACE)"
+const graceLimit = ". After a lost lock, D is at most a third of the TTL ($DLOCK_GRACE)"
 
 // checkName refuses an invalid lock name.
 func checkName(name string) error {

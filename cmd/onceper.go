@@ -27,14 +27,14 @@ type oncePerFlags struct {
 
 func (f *oncePerFlags) addFlags(c *cobra.Command) {
 	flags := c.Flags()
-	flags.StringVar(&f.cron, "cron", "", "run once for each time of the crontab's `EXPR`, such as '0 2 * * 1-5', on all hosts together. Does not wait for a busy lock by default")
+	flags.StringVar(&f.cron, "cron", "", "run on only one host at each time of the cron schedule `EXPR`. Does not wait for a busy lock, unless you add --wait")
 	flags.Var(&f.maxLate, "max-late", "with --cron: report the job as missed if it has not started `D` after its time, plus --wait (default "+text.Exact(defaultMaxLate)+")")
 	flags.StringVar(&f.period, "once-per", "", "run once per `PERIOD` on all hosts together, and skip other starts: hour, day, week or month. "+
-		"With a duration, skip until 90 % of it have passed since the last start")
+		"A duration counts from the last start, less 10 %: 1h allows a run after 54m")
 	flags.StringVar(&f.zone, "time-zone", "", "`ZONE` of --cron or --once-per, such as Europe/Berlin (default: that of this host; with --aligned, UTC)")
 	flags.BoolVar(&f.aligned, "aligned", false, "with a duration for --once-per: use fixed windows, counted from the Unix epoch")
 	flags.Var(&f.offset, "period-offset", "begin each calendar or aligned period later by `D`; with 12h, a day begins at noon")
-	flags.BoolVar(&f.options.RetryFailed, "retry-failed", false, "with --cron or --once-per: do not count runs that failed, crashed or were stopped")
+	flags.BoolVar(&f.options.RetryFailed, "retry-failed", false, "with --cron or --once-per: run again if the run has failed, crashed or was stopped")
 	completeValues(c, "cron", "@hourly", "@daily", "@weekly", "@monthly", "@yearly")
 	completeValues(c, "once-per", "hour", "day", "week", "month")
 }

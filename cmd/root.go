@@ -79,7 +79,13 @@ func Root() *cobra.Command { return newRootCmd(newApp(nil, io.Discard, io.Discar
 
 const rootExamples = `  dlock run nightly -- ./backup.sh       wait for the lock, then run
   dlock run -n nightly -- ./backup.sh    skip this run if the lock is busy
-  dlock inspect                          show all locks and their holders`
+  dlock inspect                          show all locks and their holders
+
+` + cronExample
+
+const cronExample = `  In the crontab of each host: one run per weekday, and mail if it goes wrong.
+  0 2 * * 1-5  dlock run --cron '0 2 * * 1-5' nightly -- /opt/backup.sh
+  15 * * * *   dlock inspect --check`
 
 const rootLong = `dlock runs a command under a named lock. If the lock is lost, dlock stops the
 command before anyone else can get the lock.
@@ -120,7 +126,7 @@ func newRootCmd(a *app, args ...string) *cobra.Command {
 		}
 		return mistakes.FlagError(c, Root().Commands(), args, err)
 	})
-	root.SetHelpFunc(printHelp)
+	root.SetHelpFunc(helpFunc(args))
 	// Cobra's own --version needs the package text/template, which makes the program larger by
 	// two thirds because the linker must keep every method.
 	root.Flags().Bool("version", false, "print the version")

@@ -18,41 +18,17 @@ import (
 const runExamples = `  dlock run nightly -- ./backup.sh          wait for the lock, then run
   dlock run -n nightly -- ./backup.sh       skip this run if the lock is busy
   dlock run -w 10m nightly -c 'tar czf /backup/etc.tgz /etc && sync'
-  dlock run --also db deploy -- ./deploy    take two locks`
 
-const runLong = `Take the lock NAME, run COMMAND, and release the lock. Flags after NAME belong
-to COMMAND. With -c, /bin/sh runs the shell command.
-"dlock exec" does the same.
+` + cronExample
 
-If the lock is lost, COMMAND is stopped before anyone else can get the lock.
+const runLong = `Take the lock NAME, run COMMAND, and release the lock. If the lock is lost,
+COMMAND is stopped before anyone else can get it. Put dlock's flags before NAME.
+
+With -c, /bin/sh runs the shell command. "dlock exec" is the same as dlock run.
 If dlock is killed, its guard kills COMMAND and then frees the lock.
-
-With --also and --also-shared, dlock takes all locks in the order of their
-names, within one --wait. If it cannot get one, it releases the others. The loss
-of any of them stops COMMAND. --shared, --slots, --min-hold and --once-per apply
-to NAME.
-
-With --token, dlock renews a lock of dlock acquire while COMMAND runs, and does
-not release it. If that lock is gone, COMMAND does not start.
-
-With --replace, dlock asks the dlock run that holds the lock to stop its
-command. That run notices it at its next renewal. A script with dlock acquire
---pid is stopped too. Other locks of dlock acquire and those of other programs
-stay. Of several runs with --replace, the one that asked last wins, and the
-others exit with 76. Other waiters keep their turn. --supersede has the same
-order, but lets the holder finish.
-
-With --pool, NAME has one slot for each member. A run with a slot also takes the
-first free member as an exclusive lock, and COMMAND finds it in DLOCK_SLOT.
-
-While --min-hold keeps a lock, it is busy at once for all runs without --wait.
 
 Others see the name of the program and your --reason, but no other arguments,
 since these may contain passwords.
-
-COMMAND gets the variables DLOCK_NAME, DLOCK_TOKEN, DLOCK_FENCE, DLOCK_HELD and
-DLOCK_BACKEND_KIND. They do not prove that the lock is still held: a daemon that
-COMMAND starts inherits them, and may outlive the lock.
 
 ` + runExitCodes
 
@@ -64,6 +40,8 @@ func newRunCmd(a *app, runF func(*runOptions) error) *cobra.Command {
 		Short:   "Run a command under a lock",
 		Long:    runLong,
 		Example: runExamples,
+
+		Annotations: map[string]string{everydayFlags: "no-wait wait max-run cron retry-failed shared slots also backend quiet"},
 		RunE: func(c *cobra.Command, args []string) error {
 			err := o.parse(c.Flags(), args)
 			if err == nil && runF != nil {

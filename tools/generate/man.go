@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"embed"
+	"fmt"
 	"regexp"
 	"strings"
 	"time"
@@ -12,7 +13,8 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// sections contains additional sections of some pages, in Markdown: NAME.md.
+// sections contains additional sections of some pages, in Markdown: NAME.md. NAME.flags.md explains rare flags, for the
+// manual page and the reference.
 //
 //go:embed *.md
 var sections embed.FS
@@ -25,6 +27,12 @@ func page(c *cobra.Command) ([]byte, error) {
 	name := pageName(c)
 	about, exitCodes, _ := strings.Cut(c.Long, "Exit codes:\n")
 	c.Long = verbatim(about)
+	if notes := flagNotes(c); notes != "" {
+		c.Long += "\n# NOTES ON FLAGS\n\n" + notes
+	}
+	if c.HasAvailableSubCommands() {
+		c.Long += "\n# COMMANDS\n\n" + commandList(c)
+	}
 	if exitCodes != "" {
 		c.Long += "\n# EXIT STATUS\n\n" + verbatim(exitCodes) + "\n"
 	}
@@ -39,6 +47,23 @@ func page(c *cobra.Command) ([]byte, error) {
 	err := doc.GenMan(c, &doc.GenManHeader{Date: &time.Time{}, Source: "dlock", Manual: "dlock manual"}, &b)
 	page := strings.NewReplacer(`"Jan 0001"`, `""`, "…", "...", "[=false]", "").Replace(b.String())
 	return option.ReplaceAll([]byte(page+manual), []byte(".TP\n$1\n")), err
+}
+
+// flagNotes returns the paragraphs on the rare flags of c, which its help leaves out.
+func flagNotes(c *cobra.Command) string {
+	notes, _ := sections.ReadFile(pageName(c) + ".flags.md") // most commands have none
+	return string(notes)
+}
+
+// commandList says what each subcommand does.
+func commandList(c *cobra.Command) string {
+	var list strings.Builder
+	for _, sub := range c.Commands() {
+		if sub.IsAvailableCommand() {
+			fmt.Fprintf(&list, "**%s**(1)\n: %s.\n\n", pageName(sub), sub.Short)
+		}
+	}
+	return list.String()
 }
 
 // manual ends the section SEE ALSO of each page.

@@ -17,3 +17,22 @@ func TestEveryPagePointsToTheManual(t *testing.T) {
 		}
 	}
 }
+
+func TestPagesExplainCommandsCronAndRareFlags(t *testing.T) {
+	all, err := files()
+	if err != nil {
+		t.Fatal(err)
+	}
+	const aboutReplace = "the one that asked last wins"
+	for name, phrases := range map[string][]string{
+		"man/dlock.1":     {"crontab", "Remove unused locks"},
+		"man/dlock-run.1": {"crontab", aboutReplace},
+		referencePage:     {aboutReplace},
+	} {
+		for _, phrase := range phrases {
+			if !strings.Contains(string(all[name]), phrase) {
+				t.Errorf("%s lacks %q", name, phrase)
+			}
+		}
+	}
+}

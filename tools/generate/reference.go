@@ -45,6 +45,9 @@ func commandSection(c *cobra.Command) string {
 	if c.HasAvailableLocalFlags() {
 		section += "\n" + flagTable(c.LocalFlags())
 	}
+	if notes := flagNotes(c); notes != "" {
+		section += "\n" + notes
+	}
 	if _, codes, ok := strings.Cut(c.Long, "Exit codes:\n"); ok {
 		section += "\n```text\nExit codes:\n" + strings.TrimRight(codes, "\n") + "\n```\n"
 	}
