@@ -66,12 +66,15 @@ func TestPages(t *testing.T) {
 			if language == "text" {
 				continue
 			}
+			if strings.HasPrefix(text, "$ dlock inspect") {
+				continue // it shows days of history, which TestTranscriptsOfInspect creates in virtual time
+			}
 			t.Run(fmt.Sprintf("%s %d %s", strings.TrimPrefix(page, "../"), i+1, language), func(t *testing.T) {
 				t.Parallel()
 				dir := standIns(t)
 				switch language {
 				case "console":
-					testSession(t, dir, text)
+					testTranscript(t, dir, text)
 					return
 				case "sql":
 					testSQL(t, dir, text)
@@ -91,7 +94,6 @@ func TestPages(t *testing.T) {
 var elsewhere = []struct{ line, why string }{
 	{"make test", "it runs these tests"},
 	{"make check", "it runs tests, too"},
-	{"make build", ".ci/run does it"},
 	{"make package", "TestPackageIsInstalled does it"},
 	{"go generate", "TestCheckedInFilesAreCurrent does it"},
 	{"go test ./...", "it runs these tests"},
@@ -114,6 +116,9 @@ lines:
 // otherPrograms matches the programs that pages run and that a system may lack.
 var otherPrograms = regexp.MustCompile(`\b(redis-server|redis-cli|python3)\b`)
 
+// copyProgram puts dlock where make build would.
+const copyProgram = `cp "$(command -v dlock)" dlock`
+
 // withServices replaces the servers, directories and tokens that a page names with real ones.
 func withServices(t *testing.T, dir, text string) string {
 	t.Helper()
@@ -131,8 +136,10 @@ func withServices(t *testing.T, dir, text string) string {
 		{"mysql://dlock@db.example/locks?defaults-file=/etc/dlock/my.cnf", func() string { return mysqlDatabase("mode=table")(t)("", 1) }},
 		{"postgres://dlock@db.example:5432/locks", func() string { return postgresDatabase(t)("", 1) }},
 		{"{0}", func() string { return "deploy" }},
-		{"./dlock run", func() string { return "dlock run" }},
-		{"go install .", func() string { return "GOBIN=$PWD go install -C " + sourceDir(t) + " . && ./dlock version" }},
+		{"make build", func() string { return copyProgram }}, // .ci/run builds it
+		{"sudo install dlock /usr/bin/dlock", func() string { return copyProgram + "; install dlock installed; ./installed version" }},
+		{"sudo mkdir -p /etc/dlock", func() string { return "unset DLOCK_BACKEND; export DLOCK_BACKEND_FILE=etc/backend; mkdir -p etc" }},
+		{"sudo tee /etc/dlock/backend", func() string { return "tee etc/backend" }},
 		{"7379", func() string { return strconv.Itoa(daemon.FreePort(t)) }},
 		{"/srv/locks", func() string { return dir }},
 		{"/tmp/dlock-bench", func() string { return dir }},
@@ -213,30 +220,6 @@ func dockerCommand(text string) []string {
 		}
 	}
 	return []string{strings.Join(words, " ")}
-}
-
-// testSession runs the commands of a session, and compares their output with the page.
-func testSession(t *testing.T, dir, session string) {
-	var script strings.Builder
-	for line := range strings.Lines(session) {
-		if command, ok := strings.CutPrefix(line, "$ "); ok {
-			fmt.Fprintf(&script, "echo '%s'\n%s", strings.TrimSpace(line), command)
-			if strings.HasSuffix(command, "&\n") {
-				script.WriteString("until dlock inspect --quiet nightly; do sleep 0.1; done\n")
-			}
-		}
-	}
-	c := shell(dir, dir, script.String()+"echo END; kill $!; wait")
-	out, _ := c.CombinedOutput()
-	got, _, _ := strings.Cut(string(out), "END\n")
-	if withoutNumbers(got) != withoutNumbers(session) {
-		t.Errorf("the program prints something else today; paste this into the page:\n%s", got)
-	}
-}
-
-// withoutNumbers removes what differs from run to run: times, process ids, tokens, hosts and directories.
-func withoutNumbers(text string) string {
-	return regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f-]+|\S+@\S+|file://\S+( \(the default.*\))?|[0-9.]+(ms|s)?`).ReplaceAllString(text, "N")
 }
 
 // testSQL runs statements on a row that dlock has created, and checks that each changes it.
