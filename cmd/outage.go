@@ -31,7 +31,7 @@ func (s settings) outage(inURL time.Duration) (time.Duration, error) {
 	outage, err := parseDuration(cmp.Or(given.value, "0")) // the flag prints 0 as ""
 	switch {
 	case err != nil:
-		return 0, usageError("%s: %v", given.source, err)
+		return 0, given.invalid(err)
 	case outage > backend.MaxTTL:
 		return 0, usageError("%s must be at most %s", given.source, text.Exact(backend.MaxTTL))
 	}

@@ -35,6 +35,10 @@ type setting struct {
 	source string // such as "--ttl" or "DLOCK_TTL"
 }
 
+func (s setting) invalid(why error) error {
+	return usageError("%s: invalid value %q: %v", s.source, s.value, why)
+}
+
 // lookup returns what the user has set for a flag. An empty variable counts as unset, since templates produce such
 // variables. That does not apply if it could move a lock: a host that has lost its URL must not fall back to local files.
 func lookup(flags flagSet, flag string) setting {
@@ -53,7 +57,7 @@ func fromVariables(flags flagSet, names ...string) error {
 	for _, name := range names {
 		if s := lookup(flags, name); s.by == fromVariable {
 			if err := flags.Lookup(name).Value.Set(s.value); err != nil {
-				return usageError("%s: %v", s.source, err)
+				return s.invalid(err)
 			}
 		}
 	}
