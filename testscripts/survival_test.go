@@ -35,8 +35,7 @@ type outageKind string
 
 const (
 	refusedOutage outageKind = "refused"
-	silentOutage  outageKind = "silent"  // the old connections stay open afterwards, and are never answered
-	hangingOutage outageKind = "hanging" // the old connections are answered afterwards
+	silentOutage  outageKind = "silent" // the old connections stay open afterwards, and are never answered
 )
 
 // failoverPath leads from an endpoint through a host that can fail to a server.
@@ -51,8 +50,6 @@ func (p failoverPath) fail(kind outageKind) {
 		p.endpoint.Refuse()
 	case silentOutage:
 		p.host.Hole()
-	case hangingOutage:
-		p.endpoint.HoldRequests()
 	}
 }
 
@@ -175,9 +172,6 @@ func (s *survival) outages() string {
 		lengths = append(lengths, d)
 	}
 	kinds := []outageKind{refusedOutage, silentOutage}
-	if b.Limits().Kind == "zk" {
-		kinds[1] = hangingOutage // its connection carries the session, so dlock opens no other
-	}
 	longest := inParallel(kinds, func(kind outageKind) string {
 		stops := inParallel(lengths, func(d time.Duration) time.Duration {
 			// A slow start can move the outage past the renewal, into the best phase.

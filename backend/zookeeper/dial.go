@@ -6,24 +6,38 @@ import (
 	"errors"
 	"math/rand/v2"
 	"net"
+	"slices"
 	"time"
 
 	"github.com/go-zookeeper/zk"
 )
 
-// handshakeLimit is the time from the start of a connection to the greeting, after which the next server is tried.
-const handshakeLimit = time.Second
+const (
+	// handshakeLimit is the time from the start of a connection to the greeting, after which the next server is tried.
+	handshakeLimit = time.Second
+	// holderPause is the longest pause before a holder tries the servers again.
+	holderPause = 200 * time.Millisecond
+	// electionTime is how long the servers may need for an election, once they miss their leader.
+	electionTime = 2 * time.Second
+)
 
 // startHandshake returns the end of the time for a new connection. Until the first greeting, the time doubles whenever all
 // servers have exceeded it. So a slow network works, and a holder does not waste its lease on a server that hangs.
 func (s *session) startHandshake() time.Time {
-	const mostDoublings = 4
 	s.mu.Lock()
-	defer s.mu.Unlock()
 	if s.id == 0 && s.timedOut {
 		s.slowDials++
 	}
 	s.timedOut = false
+	s.mu.Unlock()
+	return s.handshakeEnd()
+}
+
+// handshakeEnd returns the end of the time for a handshake that begins now.
+func (s *session) handshakeEnd() time.Time {
+	const mostDoublings = 4
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	return time.Now().Add(handshakeLimit << min(s.slowDials/len(s.b.opts.Addrs), mostDoublings))
 }
 
@@ -35,6 +49,13 @@ func (s *session) handshakeFailed(err error) {
 	s.timedOut = ok && network.Timeout()
 }
 
+// handshakeTimedOut reports whether the last server that was tried stayed silent.
+func (s *session) handshakeTimedOut() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.timedOut
+}
+
 // hosts lets the client library try the servers in turn, and resolve their names each time. See pause for the time
 // between two rounds.
 type hosts struct {
@@ -42,6 +63,9 @@ type hosts struct {
 	servers []string
 	next    int
 	tried   int // since the last connection
+
+	silent   int // the last server whose handshake timed out
+	silentAt time.Time
 }
 
 // Init takes the servers in random order.
@@ -70,19 +94,35 @@ func (h *hosts) Next() (string, bool) {
 		}
 	}
 	h.tried++
-	h.next = (h.next + 1) % len(h.servers)
+	if h.s.handshakeTimedOut() {
+		h.silent, h.silentAt = h.next, time.Now()
+	}
+	h.next = h.choose()
 	return h.servers[h.next], h.s.hasEnded()
+}
+
+// choose returns the index of the next server. A holder skips a silent one while the others may be electing its successor,
+// since little of its lease is left by then.
+func (h *hosts) choose() int {
+	if address := h.s.nextServer.Swap(nil); address != nil {
+		return max(0, slices.Index(h.servers, *address))
+	}
+	next := (h.next + 1) % len(h.servers)
+	if next == h.silent && time.Since(h.silentAt) < electionTime && h.s.holds.Load() {
+		return (next + 1) % len(h.servers)
+	}
+	return next
 }
 
 // pause returns the longest time to wait before the next round. A server limits the number of connections from one host
 // (maxClientCnxns). So holders connect before all others, which could otherwise use up that number.
 func (h *hosts) pause() time.Duration {
-	const first, last, holder, other = 50 * time.Millisecond, time.Second, 200 * time.Millisecond, 2 * time.Second
+	const first, last, other = 50 * time.Millisecond, time.Second, 2 * time.Second
 	round := h.tried / len(h.servers)
 	_, why := h.s.isUp()
 	switch {
 	case h.s.holds.Load():
-		return min(time.Duration(round)*holder, holder)
+		return min(time.Duration(round)*holderPause, holderPause)
 	case h.s.hasWatches(): // it is in a queue, and must be back before its session expires
 		return min(other, h.s.timeout()/4)
 	case isRejection(why):
@@ -93,18 +133,13 @@ func (h *hosts) pause() time.Duration {
 	return 0
 }
 
-// dial connects to a server.
-func (s *session) dial(network, address string, _ time.Duration) (net.Conn, error) {
+// dial connects the client library to a server.
+func (s *session) dial(_, address string, _ time.Duration) (net.Conn, error) {
 	if s.hasEnded() {
 		return nil, zk.ErrClosing
 	}
 	limit := s.startHandshake()
-	c, err := (&net.Dialer{Deadline: limit}).Dial(network, address)
-	if err == nil && s.b.opts.TLS != nil {
-		if c, err = s.encrypt(c, address, limit); err != nil {
-			s.b.refresh() // for the next try
-		}
-	}
+	c, err := s.connect(address, limit)
 	if err != nil {
 		s.handshakeFailed(err)
 	}
@@ -118,6 +153,17 @@ func (s *session) dial(network, address string, _ time.Duration) (net.Conn, erro
 	}
 	s.wire = &wire{Conn: c, s: s, limit: limit}
 	return s.wire, nil
+}
+
+// connect opens a connection, with TLS if the URL asks for it.
+func (s *session) connect(address string, limit time.Time) (net.Conn, error) {
+	c, err := (&net.Dialer{Deadline: limit}).Dial("tcp", address)
+	if err == nil && s.b.opts.TLS != nil {
+		if c, err = s.encrypt(c, address, limit); err != nil {
+			s.b.refresh() // for the next try
+		}
+	}
+	return c, err
 }
 
 // encrypt starts TLS on a connection.

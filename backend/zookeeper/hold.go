@@ -79,8 +79,11 @@ func (h *hold) awaitConfirmation(ctx context.Context) error {
 // Renew writes the entry's node. An acknowledged write proves that the session is alive, which a read does
 // not. If somebody else has written the node, the lock may have been revoked.
 func (h *hold) Renew(ctx context.Context) (backend.Lease, error) {
-	if _, why := h.s.isUp(); isRejection(why) { // a request would wait for a connection, and could not say why
-		return backend.Lease{}, h.b.noAnswer(why, zk.ErrNoServer)
+	if _, why := h.s.isUp(); isRejection(why) {
+		// The request waits for a connection, so it succeeds just after an election. It must end in time to say why it failed.
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, min(electionTime, h.s.timeout()/16))
+		defer cancel()
 	}
 	err := h.awaitConfirmation(ctx)
 	for err == nil {
@@ -96,6 +99,9 @@ func (h *hold) Renew(ctx context.Context) (backend.Lease, error) {
 		} else if is(err, zk.ErrBadVersion) {
 			err = h.reread(ctx)
 		}
+	}
+	if _, why := h.s.isUp(); isRejection(why) && errors.Is(err, context.DeadlineExceeded) {
+		err = h.b.noAnswer(why, zk.ErrNoServer) // package renew would not show the reason of a timeout
 	}
 	return backend.Lease{}, h.b.ended(storedEntry{}, err)
 }

@@ -21,6 +21,9 @@ type session struct {
 	asked time.Duration // the timeout
 	holds atomic.Bool   // the session holds a lock
 
+	moved      atomic.Bool            // the session has left a silent server since its last renewal
+	nextServer atomic.Pointer[string] // the server to which it is moving, or nil
+
 	uses      map[*use]bool // changes need both mu and the mutex of the Backend
 	leftovers int           // number of requests that may have left nodes; guarded by the mutex of the Backend
 
@@ -203,8 +206,16 @@ func (s *session) abandon() {
 func (s *session) lease(sent boottime.Instant) backend.Lease {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.moved.Store(false)
 	s.clock.wrote(sent)
 	return s.clock.lease(sent)
+}
+
+// pace returns the time between two renewals.
+func (s *session) pace() time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.clock.every()
 }
 
 // endedEarly reports whether a session that has just expired was answered less than its timeout ago.

@@ -28,6 +28,9 @@ type wire struct {
 
 	watching chan struct{} // closed when the library has set its watches again, or nil if there is nothing to wait for
 	closed   bool
+
+	stopProbes func()      // nil unless a holder waits for an answer, see expectAnswer
+	nextPing   *time.Timer // nil until the first request after the greeting
 }
 
 // Write sends one request. The library writes each in one piece.
@@ -37,8 +40,30 @@ func (w *wire) Write(b []byte) (int, error) {
 	if w.greeted && isSetWatches(b) {
 		w.stopWaiting()
 	}
+	if w.greeted && !w.closed {
+		w.schedulePing()
+	}
+	if w.stopProbes == nil {
+		w.expectAnswer()
+	}
 	w.mu.Unlock()
 	return w.Conn.Write(b)
+}
+
+// header is a request without arguments. Length counts the bytes after it.
+type header struct{ Length, Number, Type int32 }
+
+// schedulePing lets a waiter send a request as often as a holder renews. Its first lease counts from such a request, see
+// clock. The pings of the client library are so rare that this lease would not outlast a silent leader. The caller holds w.mu.
+func (w *wire) schedulePing() {
+	if w.nextPing != nil {
+		w.nextPing.Stop()
+	}
+	w.nextPing = time.AfterFunc(w.s.pace(), func() {
+		if w.s.hasWatches() && !w.s.holds.Load() {
+			_ = binary.Write(w, binary.BigEndian, header{Length: 8, Number: -2, Type: 11}) // the library ignores the answer
+		}
+	})
 }
 
 // Read receives part of a frame. After a reconnection, it first waits until the library has set its watches
@@ -81,6 +106,7 @@ const maxFrame = 64 << 20
 func (w *wire) Close() error {
 	w.mu.Lock()
 	w.closed = true
+	w.expectAnswer()
 	w.stopWaiting()
 	w.mu.Unlock()
 	return w.Conn.Close()
@@ -144,6 +170,7 @@ func (w *wire) received(body []byte) {
 	w.sent = w.sent[1:]
 	if w.greeted {
 		w.s.heard(sent)
+		w.expectAnswer()
 		return
 	}
 	w.greeted = true

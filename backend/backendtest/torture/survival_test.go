@@ -17,6 +17,7 @@ import (
 	"github.com/dlock/dlock/backend/backendtest/etcdtest"
 	"github.com/dlock/dlock/backend/backendtest/relay"
 	"github.com/dlock/dlock/backend/backendtest/tairtest"
+	"github.com/dlock/dlock/backend/backendtest/zktest"
 	"github.com/dlock/dlock/backend/internal/testhelp/replicatest"
 )
 
@@ -30,19 +31,63 @@ const (
 	finished = "FINISHED" // the last word of a command that nothing has stopped
 )
 
-// sites are the services whose jobs must survive outages.
-var sites = map[string]func(*testing.T) site{
-	"postgres-failover": postgresPair,
-	"mariadb-failover":  mariaDBPair,
-	"redis-failover":    redisPair,
-	"etcd":              func(t *testing.T) site { return single(t, "etcd://%s/x", etcdtest.Start(t)) },
-	"consul":            func(t *testing.T) site { return single(t, "consul://%s/x", consultest.Start(t)) },
-	"tair":              func(t *testing.T) site { return single(t, "tair://%s", tairtest.Start(t)) },
+// setup is a lock service, with the outages that it suffers and the jobs that must survive them.
+type setup struct {
+	url   string
+	kinds []outageKind
+	lanes []lane
 }
 
-func single(t *testing.T, urlFormat string, s server) site {
+var setups = map[string]func(*testing.T) setup{
+	"postgres-failover": func(t *testing.T) setup { return behindRelay(t, postgresPair(t)) },
+	"mariadb-failover":  func(t *testing.T) setup { return behindRelay(t, mariaDBPair(t)) },
+	"redis-failover":    func(t *testing.T) setup { return behindRelay(t, redisPair(t)) },
+	"zookeeper":         zooKeeperEnsemble,
+	"etcd":              func(t *testing.T) setup { return single(t, "etcd://%s/x", etcdtest.Start(t)) },
+	"consul":            func(t *testing.T) setup { return single(t, "consul://%s/x", consultest.Start(t)) },
+	"tair":              func(t *testing.T) setup { return single(t, "tair://%s", tairtest.Start(t)) },
+}
+
+func single(t *testing.T, urlFormat string, s server) setup {
 	e := replicatest.NewEndpoint(t, s.Addr())
-	return site{Endpoint: e, url: fmt.Sprintf(urlFormat, e.Addr()), primary: func() server { return s }}
+	return behindRelay(t, site{Endpoint: e, url: fmt.Sprintf(urlFormat, e.Addr()), primary: func() server { return s }})
+}
+
+// behindRelay lets jobs reach the endpoint through a relay, which can refuse connections.
+func behindRelay(t *testing.T, at site) setup {
+	r := relay.New(t, at.Addr())
+	kinds := []outageKind{
+		{name: "silent host", cause: at.silence},
+		{name: "refused", cause: func(d time.Duration) { r.Refuse(); time.Sleep(d); r.Pass() }},
+		{name: "suspended server", cause: func(d time.Duration) { at.primary().Stop(); time.Sleep(d); at.primary().Cont() }},
+	}
+	if at.switchover != nil {
+		kinds = append(kinds,
+			outageKind{name: "switchover", cause: func(time.Duration) { at.switchover() }},
+			outageKind{name: "silent host, then switchover", cause: func(d time.Duration) { at.Silence(); time.Sleep(d); at.switchover() }})
+	}
+	return setup{strings.Replace(at.url, at.Addr(), r.Addr(), 1), kinds, lanes}
+}
+
+// zooKeeperEnsemble has the usual ticks, so its followers miss a silent leader after 10 s. One server of three falls silent
+// until the jobs that stay with it have been stopped.
+func zooKeeperEnsemble(t *testing.T) setup {
+	e := zktest.StartEnsemble(t, 3, "tickTime=2000", "syncLimit=5")
+	silence := func(role func(testing.TB) *zktest.Server) func(time.Duration) {
+		return func(time.Duration) {
+			s := role(t)
+			s.Stop()
+			time.Sleep(longLimit)
+			s.Cont()
+			backendtest.Eventually(t, "the server is back", func() bool { return s.Mode() == "follower" })
+		}
+	}
+	kinds := []outageKind{
+		{name: "silent follower", cause: silence(e.Follower), minority: true},
+		{name: "silent leader", cause: silence(e.Leader), minority: true},
+	}
+	// Each job picks a server at random, so further lanes make it likely that the silent one has a holder.
+	return setup{e.URL() + "/x", kinds, slices.Concat(lanes, slices.Repeat([]lane{{1, 90 * time.Second, defaultLimit, nil}}, 6))}
 }
 
 // lane is one lock, for which some hosts start one job after the other.
@@ -69,14 +114,14 @@ func TestSurvival(t *testing.T) {
 	end, seed := time.Now().Add(duration), chosenSeed()
 	var all sync.WaitGroup // they mostly wait, so -parallel should not limit them
 	defer all.Wait()
-	for name, start := range sites {
+	for name, start := range setups {
 		if !isChosen(name) {
 			continue
 		}
 		all.Go(func() {
 			t.Run(name, func(t *testing.T) {
 				s := newSurvival(t, start(t), seed)
-				s.run(lanes, func() { s.strikeUntil(end) })
+				s.run(s.lanes, func() { s.strikeUntil(end) })
 				for _, finding := range s.findings() {
 					t.Errorf("seed %d: %s", seed, finding)
 				}
@@ -92,8 +137,8 @@ func TestSurvival(t *testing.T) {
 // TestSurvivalControl shows that TestSurvival notices a job that is stopped within the limit that it claims.
 func TestSurvivalControl(t *testing.T) {
 	t.Parallel()
-	s := newSurvival(t, redisPair(t), 1)
-	s.run([]lane{{1, time.Hour, defaultLimit, []string{"--ttl", "3s"}}}, func() { s.strike(outageKind{"silent host", s.site.silence}, 5*time.Second) })
+	s := newSurvival(t, behindRelay(t, redisPair(t)), 1)
+	s.run([]lane{{1, time.Hour, defaultLimit, []string{"--ttl", "3s"}}}, func() { s.strike(s.kinds[0], 5*time.Second) })
 	if found := s.findings(); !slices.ContainsFunc(found, func(f string) bool { return strings.HasPrefix(f, "needless stop") }) {
 		t.Errorf("found %q, want a needless stop", found)
 	}
@@ -109,13 +154,14 @@ func (s span) meets(other span) bool {
 }
 
 type outageKind struct {
-	name  string
-	cause func(length time.Duration)
+	name     string
+	cause    func(length time.Duration)
+	minority bool // the other servers go on, so jobs must survive any length
 }
 
 type outage struct {
 	span
-	kind string
+	kind outageKind
 }
 
 type endedJob struct {
@@ -126,11 +172,10 @@ type endedJob struct {
 
 func (j endedJob) succeeded() bool { return j.ProcessState.Success() && j.said(finished) }
 
-// survival is TestSurvival for one service. Jobs reach the endpoint through a relay, which can refuse connections.
+// survival is TestSurvival for one service.
 type survival struct {
 	jobs
-	site    site
-	relay   *relay.Relay
+	setup
 	seed    uint64
 	random  *rand.Rand
 	outages []outage
@@ -139,9 +184,9 @@ type survival struct {
 	ended []endedJob
 }
 
-func newSurvival(t *testing.T, at site, seed uint64) *survival {
+func newSurvival(t *testing.T, at setup, seed uint64) *survival {
 	return &survival{
-		jobs: jobs{t: t, dir: t.TempDir()}, site: at, relay: relay.New(t, at.Addr()), seed: seed, random: rand.New(rand.NewPCG(seed, 0)),
+		jobs: jobs{t: t, dir: t.TempDir()}, setup: at, seed: seed, random: rand.New(rand.NewPCG(seed, 0)),
 	}
 }
 
@@ -167,12 +212,11 @@ func (s *survival) run(lanes []lane, strike func()) {
 
 // host runs one job after the other.
 func (s *survival) host(lock int, l lane, random *rand.Rand, calm <-chan struct{}) {
-	url := strings.Replace(s.site.url, s.site.Addr(), s.relay.Addr(), 1)
 	for {
 		seconds := 1 + random.IntN(int(l.longest.Seconds()))
 		command := fmt.Sprintf("for i in $(seq %d); do [ -e calm ] || sleep 1; done; echo %s", seconds, finished)
 		began := time.Now()
-		j := s.launch(url, lock, command, l.flags...)
+		j := s.launch(s.url, lock, command, l.flags...)
 		awaitEnd(j, calm)
 		s.mu.Lock()
 		s.ended = append(s.ended, endedJob{j, span{began, time.Now()}, l.limit})
@@ -198,29 +242,14 @@ func awaitEnd(j *job, calm <-chan struct{}) {
 	}
 }
 
-func (s *survival) kinds() []outageKind {
-	kinds := []outageKind{
-		{"silent host", s.site.silence},
-		{"refused", func(d time.Duration) { s.relay.Refuse(); time.Sleep(d); s.relay.Pass() }},
-		{"suspended server", func(d time.Duration) { s.site.primary().Stop(); time.Sleep(d); s.site.primary().Cont() }},
-	}
-	if s.site.switchover == nil {
-		return kinds
-	}
-	return append(kinds,
-		outageKind{"switchover", func(time.Duration) { s.site.switchover() }},
-		outageKind{"silent host, then switchover", func(d time.Duration) { s.site.Silence(); time.Sleep(d); s.site.switchover() }})
-}
-
 // strikeUntil causes each kind of outage in turn. Most last almost as long as a limit allows.
 func (s *survival) strikeUntil(end time.Time) {
-	kinds := s.kinds()
-	for i := 0; i < len(kinds) || time.Until(end) > longLimit; i++ {
+	for i := 0; i < len(s.kinds) || time.Until(end) > longLimit; i++ {
 		limit := defaultLimit
 		if i%7 == 6 { // coprime to the number of kinds
 			limit = longLimit
 		}
-		s.strike(kinds[i%len(kinds)], limit-time.Duration(100+s.random.IntN(3000))*time.Millisecond)
+		s.strike(s.kinds[i%len(s.kinds)], limit-time.Duration(100+s.random.IntN(3000))*time.Millisecond)
 	}
 }
 
@@ -229,7 +258,7 @@ func (s *survival) strike(kind outageKind, length time.Duration) {
 	time.Sleep(recovery + time.Duration(s.random.IntN(5000))*time.Millisecond)
 	began := time.Now()
 	kind.cause(length)
-	s.outages = append(s.outages, outage{span{began, time.Now()}, kind.name})
+	s.outages = append(s.outages, outage{span{began, time.Now()}, kind})
 }
 
 // met returns the outages during a job.
@@ -239,7 +268,7 @@ func (s *survival) met(j endedJob) []outage {
 
 // excused reports whether a job has met an outage beyond its limit.
 func (s *survival) excused(j endedJob) bool {
-	return slices.ContainsFunc(s.met(j), func(o outage) bool { return o.length() > j.limit })
+	return slices.ContainsFunc(s.met(j), func(o outage) bool { return !o.kind.minority && o.length() > j.limit })
 }
 
 func (s *survival) findings() (found []string) {
@@ -257,7 +286,7 @@ func (s *survival) findings() (found []string) {
 func (s *survival) describe(j endedJob) string {
 	text := fmt.Sprintf("a job with the limit %v ended after %.1f s\n", j.limit, j.length().Seconds())
 	for _, o := range s.met(j) {
-		text += fmt.Sprintf("at %.1f s: %s, for %.1f s\n", o.began.Sub(j.began).Seconds(), o.kind, o.length().Seconds())
+		text += fmt.Sprintf("at %.1f s: %s, for %.1f s\n", o.began.Sub(j.began).Seconds(), o.kind.name, o.length().Seconds())
 	}
 	return text + j.job.String()
 }

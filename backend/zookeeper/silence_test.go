@@ -1,0 +1,103 @@
+package zookeeper_test
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/backend/backendtest"
+	"github.com/dlock/dlock/backend/backendtest/relay"
+	"github.com/dlock/dlock/backend/backendtest/zktest"
+)
+
+// longTTL makes the client library stay with a silent server for 40 s.
+const longTTL = time.Minute
+
+// renewsSoon fails unless a renewal succeeds well before the client library would leave a silent server.
+func renewsSoon(t *testing.T, h backend.Hold) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), longTTL/3)
+	defer cancel()
+	backendtest.Eventually(t, "a renewal", func() bool {
+		_, err := h.Renew(ctx)
+		if err != nil && (ctx.Err() != nil || !backend.Retryable(err)) {
+			t.Fatalf("renewal: %v", err)
+		}
+		return err == nil
+	})
+}
+
+func TestHolderLeavesASilentServer(t *testing.T) {
+	t.Parallel()
+	e := zktest.StartEnsemble(t, 3, "tickTime=500")
+	for _, role := range []func(testing.TB) *zktest.Server{e.Follower, e.Leader} {
+		silent := role(t)
+		url := silent.URL()
+		var others []*relay.Relay
+		for _, s := range e.Servers {
+			if s != silent {
+				r := relay.New(t, s.Addr())
+				r.Refuse() // until the holder has chosen its server
+				others = append(others, r)
+				url += "," + r.Addr()
+			}
+		}
+		h := backendtest.MustAcquire(t, dial(t, url+"/x"), exclusive(longTTL))
+		for _, r := range others {
+			r.Pass()
+		}
+		silent.Stop()
+		renewsSoon(t, h)
+		backendtest.MustRelease(t, h)
+		silent.Cont()
+		backendtest.Eventually(t, "the server is back", func() bool { return silent.Mode() == "follower" })
+	}
+}
+
+// One address leads to all servers, and two of them fall silent in turn.
+func TestHolderLeavesASilentServerBehindALoadBalancer(t *testing.T) {
+	t.Parallel()
+	server := zktest.Start(t)
+	host := relay.New(t, server.Addr())
+	balancer := relay.New(t, host.Addr())
+	h := backendtest.MustAcquire(t, dial(t, "zk://"+balancer.Addr()+"/x"), exclusive(longTTL))
+	for range 2 {
+		host.Hole()
+		host = relay.New(t, server.Addr())
+		balancer.Route(host.Addr())
+		renewsSoon(t, h)
+	}
+	backendtest.MustRelease(t, h)
+}
+
+func TestHolderStaysIfAllServersAreSlow(t *testing.T) {
+	t.Parallel()
+	server := zktest.Start(t)
+	one, two := relay.New(t, server.Addr()), relay.New(t, server.Addr())
+	h := backendtest.MustAcquire(t, dial(t, "zk://"+one.Addr()+","+two.Addr()+"/x"), exclusive(longTTL))
+	one.Distance(5 * time.Second)
+	two.Distance(5 * time.Second)
+	if _, err := h.Renew(t.Context()); err != nil {
+		t.Errorf("the slow renewal was cut off: %v", err)
+	}
+	one.Pass()
+	two.Pass()
+	backendtest.MustRelease(t, h)
+}
+
+// The client library's first ping comes after a third of the TTL. Without another, the lease would count from the start of the wait.
+func TestFirstLeaseAfterAWaitIsNotUsedUp(t *testing.T) {
+	t.Parallel()
+	const ttl, wait = 30 * time.Second, 15 * time.Second
+	url := zktest.Start(t).URL() + "/x"
+	h := backendtest.MustAcquire(t, dial(t, url), exclusive(ttl))
+	waiter := backendtest.Wait(t, dial(t, url), exclusive(ttl))
+	time.Sleep(wait)
+	backendtest.MustRelease(t, h)
+	next := waiter.Hold(t)
+	if left := next.Grant().Lease.TTL; left < ttl-wait+time.Second {
+		t.Errorf("only %v of the first lease are left", left)
+	}
+	backendtest.MustRelease(t, next)
+}
