@@ -212,6 +212,7 @@ speed:
 	./tools/install-deps speed
 	$(BENCH) -bench 'Speed/$(SERVICES)' -benchtime 1x ./testscripts -rounds $(ROUNDS)
 	$(if $(filter redis,$(or $(BACKEND),redis)),cd testscripts/peers && $(BENCH) -bench Uncontended -count 3)
+	$(if $(filter file,$(or $(BACKEND),file)),$(BENCH) -bench Files -benchtime 30x ./testscripts)
 
 speed-queue:
 	./tools/install-deps speed

@@ -134,16 +134,23 @@ func (h *hold) Lost() <-chan error {
 func (h *hold) reportLoss(ctx context.Context) {
 	w, done := watchForHolder(h.state)
 	defer done()
+	watched := w.addFile(h.lockFile())
 	w.mark() // the record may have changed before the watch began
-	for poll := time.Tick(replacedPoll); ; {
+	poll := time.NewTicker(replacedPoll)
+	defer poll.Stop()
+	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-poll:
+		case <-poll.C:
+			if watched {
+				poll.Stop()
+			}
 			if !h.replaced() {
 				continue
 			}
 		case <-w.changed:
+			poll.Reset(replacedPoll) // Linux reports a removal just before the name disappears
 		}
 		_, err := h.Renew(ctx)
 		if errors.Is(err, backend.ErrLost) || errors.Is(err, backend.ErrRevoked) {

@@ -10,7 +10,8 @@ import (
 )
 
 // replacedPoll is how often a holder checks that its lock file still has its name. Otherwise another job can lock the
-// new file. inotify would miss a renamed parent, a changed symbolic link, a mount and a change from another host.
+// new file. Only a holder without a watch polls. With --path there is none, since inotify would miss a renamed parent, a changed
+// symbolic link and a mount.
 const replacedPoll = 400 * time.Millisecond
 
 var _ backend.LossReporter = (*pathLock)(nil)

@@ -4,11 +4,9 @@ import (
 	"context"
 	"errors"
 	"io/fs"
-	"path/filepath"
 	"sync"
 	"time"
 
-	"github.com/fsnotify/fsnotify"
 	"golang.org/x/sys/unix"
 
 	"github.com/dlock/dlock/backend/contend"
@@ -75,17 +73,17 @@ func (a *acquisition) waitInQueue(ctx context.Context) error {
 	return err
 }
 
-// longestNap limits the time until the first waiter looks at the record again. The kernel reports changes
-// of the record, but not the death of a process that held a slot. Go's timers stop while the machine is
-// suspended, but leases do not.
+// longestNap limits the time until the first waiter looks at the record again. A watch may miss a change. Go's timers
+// also stop while the machine is suspended, but leases do not.
 const longestNap = 500 * time.Millisecond
 
-// waitForChange waits until the record changes, or until the next lease ends.
+// waitForChange waits until the record changes, a holder dies, or the next lease ends.
 func (a *acquisition) waitForChange(ctx context.Context) error {
 	if a.changes == nil {
 		a.changes = newWatch(a.state)
 		return nil // try again first, since the record may have changed before the watch began
 	}
+	a.changes.follow(a.lock, a.obstacles)
 	nap := longestNap
 	for _, h := range a.obstacles {
 		if h.Expires != 0 {
@@ -99,80 +97,4 @@ func (a *acquisition) waitForChange(ctx context.Context) error {
 	case <-time.After(nap):
 	}
 	return nil
-}
-
-// watch reports that the record of a lock was replaced.
-type watch struct {
-	changed chan struct{} // has room for one message, which may stand for several changes
-	watcher *fsnotify.Watcher
-}
-
-// newWatch starts to watch. If the system allows no further watch, the result reports nothing. That is
-// harmless, since its users also look at the record from time to time.
-func newWatch(state *dir) *watch {
-	w := &watch{changed: make(chan struct{}, 1)}
-	watcher, err := fsnotify.NewWatcher()
-	if err != nil {
-		return w
-	}
-	if err := watcher.Add(state.Name()); err != nil {
-		watcher.Close()
-		return w
-	}
-	w.watcher = watcher
-	go w.relay()
-	return w
-}
-
-// holderWatches has an element for each holder of this process with a watch. Linux allows a user 128 by default, and takes
-// 10 ms to close each when a process dies. Further holders notice a revocation at their next renewal.
-var holderWatches = make(chan struct{}, 16)
-
-// watchForHolder returns a watch and the function that closes it. It reports nothing if too many holders have one.
-func watchForHolder(state *dir) (w *watch, done func()) {
-	select {
-	case holderWatches <- struct{}{}:
-		w = newWatch(state)
-		return w, func() {
-			w.close()
-			<-holderWatches
-		}
-	default:
-		return &watch{changed: make(chan struct{}, 1)}, func() {}
-	}
-}
-
-// mark reports a change.
-func (w *watch) mark() {
-	select {
-	case w.changed <- struct{}{}:
-	default:
-	}
-}
-
-// relay reports changes until the watch is closed.
-func (w *watch) relay() {
-	for {
-		select {
-		case event, ok := <-w.watcher.Events:
-			if !ok {
-				return
-			}
-			if name := filepath.Base(event.Name); name != recordName && name != legacyRecordName {
-				continue
-			}
-		case _, ok := <-w.watcher.Errors: // after an overflow, for example, an event may be missing
-			if !ok {
-				return
-			}
-		}
-		w.mark()
-	}
-}
-
-// close ends the watch in the background, since the kernel may take 16 ms for it. It accepts nil.
-func (w *watch) close() {
-	if w != nil && w.watcher != nil {
-		go w.watcher.Close()
-	}
 }
