@@ -301,6 +301,11 @@ func TestPasswords(t *testing.T) {
 		fails(t, tryAcquire(t, fromURL(t, "redis://"+user+s.Addr()+"?replicas=1")), backend.ErrDenied, refused)
 	}
 	fails(t, tryAcquire(t, fromURL(t, s.URL())), backend.ErrDenied, "wants a password")
+	err := tryAcquire(t, fromURL(t, "redis://secret1@"+s.Addr()))
+	fails(t, err, backend.ErrDenied, "needs a colon")
+	if strings.Contains(err.Error(), "secret1") {
+		t.Errorf("the message shows the password: %v", err)
+	}
 }
 
 // TestACL gives users less than all.

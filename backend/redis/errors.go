@@ -26,11 +26,17 @@ type serverError struct {
 	advice string // the message for the user; %s is the address
 }
 
+const (
+	wantsPassword = "%s wants a password: put it into the URL, redis://:PASSWORD@host, and the URL into a file (--backend-file)"
+	// redis-cli reads redis://WORD@host as a password. So the message must not show the user name.
+	wantsColon = "%s wants a password, but the URL has only a user name. A password needs a colon before it: redis://:PASSWORD@host"
+)
+
 // serverErrors lists the errors for which dlock has a better message than the server. All others are
 // backend.ErrUnavailable with the message of the server.
 var serverErrors = []serverError{
-	{"NOAUTH", backend.ErrDenied, true, "%s wants a password: put it into the URL, redis://:PASSWORD@host, and the URL into a file (--backend-file)"},
-	{"ERR Protocol error: unauthenticated", backend.ErrDenied, true, "%s wants a password: put it into the URL, redis://:PASSWORD@host, and the URL into a file (--backend-file)"}, // of a command as long as a take
+	{"NOAUTH", backend.ErrDenied, true, wantsPassword},
+	{"ERR Protocol error: unauthenticated", backend.ErrDenied, true, wantsPassword}, // Redis answers a long command like this
 	{"WRONGPASS", backend.ErrDenied, true, "%s refuses this user name or password"},
 	{"NOPERM", backend.ErrDenied, true, "%s: the ACL of this user does not allow "}, // see denied
 	{"ERR The user executing the script can't", backend.ErrDenied, true, "%s: the ACL of this user does not allow "},
@@ -140,6 +146,9 @@ func (b *Backend) fromServer(err redis.Error) error {
 	}
 	for _, e := range known {
 		if hasCode(text, e.prefix) {
+			if e.advice == wantsPassword && b.opts.Username != "" && b.opts.Password == "" {
+				e.advice = wantsColon
+			}
 			msg := fmt.Sprintf(e.advice, address)
 			if b.opts.TLS != nil {
 				msg = strings.ReplaceAll(msg, "use redis", "use rediss")
