@@ -15,7 +15,7 @@ func followJobToken(u *ui.Printer, token string) {
 	if !ok {
 		return
 	}
-	if err := l.UseSettings(); err != nil { // as for another user, or in another container
+	if err := l.UseSettings(); err != nil { // this fails for another user, or in another container
 		u.Progress(l.Name, "using the settings of this step, since those of the action cannot be read: %v", err)
 	}
 }

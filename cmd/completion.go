@@ -73,7 +73,8 @@ func (a *app) completeNames(c *cobra.Command, args []string, word string) ([]str
 	} else if c.Name() == "run" && len(args) > 0 {
 		return completeCommand(args[1:], word)
 	}
-	if len(args) > 0 && c.Name() != "inspect" && c.Name() != "forget" || a.loadSettings(c.Flags()) != nil {
+	wantsName := len(args) == 0 || c.Name() == "inspect" || c.Name() == "forget"
+	if !wantsName || a.loadSettings(c.Flags()) != nil {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
 	service, _, err := a.service()

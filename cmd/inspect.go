@@ -116,14 +116,16 @@ func (o *inspectOptions) check(flags flagSet) error {
 			return err
 		}
 	}
+	otherOutput := o.json || o.format != formatText || flags.Changed("output")
+	allLocks := len(o.names) == 0 && o.path == ""
 	switch {
 	case flags.Changed("path") && o.path == "":
 		return usageError("--path is empty")
 	case o.path != "" && (len(o.names) > 0 || slices.ContainsFunc([]string{"backend", "backend-file", "namespace"}, flags.Changed)):
 		return usageError("--path cannot be combined with a lock name, --backend, --backend-file or --namespace")
-	case o.health && (o.watch || o.json || o.format != formatText || o.path != "" || flags.Changed("output")):
+	case o.health && (o.watch || otherOutput || o.path != ""):
 		return usageError("--check cannot be combined with --watch, --json, --format, --output or --path")
-	case o.quiet && !o.health && len(o.names) == 0 && o.path == "":
+	case o.quiet && !o.health && allLocks:
 		return usageError("--quiet needs a lock name: dlock inspect --quiet NAME")
 	case o.quiet && (o.watch || o.output != ""):
 		return usageError("--quiet cannot be combined with --watch or --output")
@@ -162,7 +164,7 @@ func distinct(names []string) (list []string) {
 func (a *app) look(ctx context.Context, o *inspectOptions, s *locks.Service, namespace string) status.Report {
 	inspect := s.Inspect
 	if o.watch {
-		inspect = s.InspectOnce // it shows the outage, and asks again
+		inspect = s.InspectOnce // --watch shows an outage at once, and retries at its next refresh
 	} else if o.health {
 		inspect = s.InspectPatiently
 	}

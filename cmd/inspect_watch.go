@@ -30,7 +30,8 @@ const keyInterval = 100 * time.Millisecond
 func (a *app) watch(o *inspectOptions, read func(context.Context) status.Report) error {
 	w := &watcher{app: a, opts: o, read: read}
 	wanted := []os.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT}
-	if o.format == formatText && o.output == "" && terminal.IsTerminal(a.stdout) && os.Getenv("TERM") != "dumb" {
+	canRedraw := terminal.IsTerminal(a.stdout) && os.Getenv("TERM") != "dumb"
+	if o.format == formatText && o.output == "" && canRedraw {
 		w.display = &status.Display{Out: a.stdout, Details: len(o.names) > 0}
 		w.keys.In = a.stdin
 		defer w.restoreTerminal()

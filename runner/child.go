@@ -238,7 +238,8 @@ func (c *child) outcome() Result {
 		return Result{Code: 128 + int(unix.SIGKILL)} // it was sent
 	}
 	r := resultOf(c.status)
-	if c.sharesGroup && c.stop.cause == Ended && (r.Signal == unix.SIGINT || r.Signal == unix.SIGQUIT) {
+	keyboardSignal := r.Signal == unix.SIGINT || r.Signal == unix.SIGQUIT
+	if c.sharesGroup && c.stop.cause == Ended && keyboardSignal {
 		r.DieBy = r.Signal
 	}
 	return r

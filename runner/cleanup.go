@@ -113,6 +113,6 @@ func forkCleanup(path string, input, stderr int) (started bool) {
 func init() {
 	if IsCleanup() {
 		signal.Ignore(append([]os.Signal{unix.SIGPIPE}, endingSignals...)...)
-		_, _ = unix.Write(unix.Stdout, []byte("\n")) // for forkCleanup
+		_, _ = unix.Write(unix.Stdout, []byte("\n")) // this tells forkCleanup that the signals are ignored now
 	}
 }

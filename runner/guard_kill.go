@@ -126,7 +126,8 @@ func (w *guardProcess) roots() []int {
 // kill sends SIGKILL to the processes of the command, and returns them.
 func (w *guardProcess) kill() []proc.Process {
 	victims := w.stopVictims()
-	if w.orphan && len(victims) > 0 && w.orders.message != "" && (w.orders.verbose || !w.onlyCommand(victims)) {
+	canExplain := w.orphan && len(victims) > 0 && w.orders.message != ""
+	if canExplain && (w.orders.verbose || !w.onlyCommand(victims)) {
 		w.explained.Do(w.explain)
 	}
 	w.noteGaps(victims)

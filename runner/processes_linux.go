@@ -76,7 +76,8 @@ func (c *child) descendants(leave func(proc.Process) bool) ([]proc.Process, erro
 func (c *child) adopted() (list []proc.Process) {
 	pids, _ := proc.Children(os.Getpid())
 	for _, pid := range pids {
-		if pid == c.pid && !c.exited || c.guard.is(pid) || c.earlierChildren[pid] {
+		isCommand := pid == c.pid && !c.exited
+		if isCommand || c.guard.is(pid) || c.earlierChildren[pid] {
 			continue
 		}
 		if p, err := proc.Get(pid); err == nil {

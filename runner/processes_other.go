@@ -27,7 +27,9 @@ func (t *tracker) search(c *child) ([]proc.Process, error) {
 	}
 	found := map[int]bool{}
 	for _, p := range list {
-		if start, seen := t.seen[p.PID]; !found[p.PID] && ((seen && start == p.Start) || c.recognizes(p)) {
+		start, seen := t.seen[p.PID]
+		known := seen && start == p.Start
+		if !found[p.PID] && (known || c.recognizes(p)) {
 			mark(found, append(proc.Descendants(list, p.PID, nil), p))
 		}
 	}

@@ -73,7 +73,8 @@ func accountCandidates(base string) (paths []string, err error) {
 		return nil, err
 	}
 	defer d.Close()
-	if d.owner != 0 && int(d.owner) != os.Geteuid() || d.shared() && !d.sticky {
+	trustedOwner := d.owner == 0 || int(d.owner) == os.Geteuid()
+	if !trustedOwner || (d.shared() && !d.sticky) {
 		return nil, fmt.Errorf("other users may rename the directories in %s", base)
 	}
 	names, err := d.Readdirnames(-1)

@@ -29,7 +29,8 @@ func (b *Backend) Inspect(ctx context.Context, names ...string) ([]backend.Statu
 		}
 		s, err := b.inspect(ctx, name, kernel)
 		// If the list lacks a lock, it looks free. If it lacks the lock of a dlock process, this looks like another program.
-		for tries := 1; tries < kernelReadings && (showsForeign(s) || len(s.Holders) == 0 && !all); tries++ {
+		doubtful := func() bool { return showsForeign(s) || (len(s.Holders) == 0 && !all) }
+		for tries := 1; tries < kernelReadings && doubtful(); tries++ {
 			if again, errAgain := b.inspect(ctx, name, readKernelLocks()); len(again.Holders) > 0 || errAgain != nil {
 				s, err = again, errAgain
 			}

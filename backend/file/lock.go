@@ -46,7 +46,7 @@ func (b *Backend) create(name string) (*lock, error) {
 // readOnlyRemedy says how a sandbox such as systemd's ProtectSystem can use the lock directory.
 func (b *Backend) readOnlyRemedy() string {
 	setting := "ReadWritePaths=" + text.ShellQuote(b.opts.Dir)
-	if isMissing(b.opts.Dir) { // systemd would not start the unit
+	if isMissing(b.opts.Dir) { // systemd does not start a unit whose ReadWritePaths are missing
 		return "create the directory, and in a systemd unit add " + setting
 	}
 	return "in a systemd unit, add " + setting

@@ -42,7 +42,8 @@ func (d *dir) privateTo() string {
 	}
 	theirs, err := os.Stat(outermostRoot() + d.Name())
 	ours, err2 := d.Stat()
-	if errors.Is(err, fs.ErrNotExist) || err == nil && err2 == nil && !os.SameFile(theirs, ours) {
+	otherDirectory := err == nil && err2 == nil && !os.SameFile(theirs, ours)
+	if errors.Is(err, fs.ErrNotExist) || otherDirectory {
 		return "processes in the same mount namespace"
 	}
 	return ""

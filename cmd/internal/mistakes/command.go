@@ -73,7 +73,7 @@ func (r Run) NotFound(err error) error {
 	case assigns && !strings.ContainsAny(variable, "/ \t\n"):
 		e.Msg, e.Hint = fmt.Sprintf("%q: command not found", variable+"=…"), useShell // the value may be a password
 	case strings.ContainsAny(command, " \t\n") && e.Hint == "":
-		e.Msg, e.Hint = fmt.Sprintf("%q: command not found", strings.Fields(command + " …")[0]+" …"), useShell // and so may the rest
+		e.Msg, e.Hint = fmt.Sprintf("%q: command not found", strings.Fields(command + " …")[0]+" …"), useShell // the other words may contain a password
 	case slices.Contains(strings.Fields(shellWords), command):
 		e.Hint = useShell
 	case e.Hint != "":

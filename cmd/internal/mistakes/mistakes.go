@@ -47,8 +47,8 @@ func repeatedFlags(flags *pflag.FlagSet) string {
 			values = list.GetSlice()
 		}
 		value := values[0]
-		isURL := name == "backend" || name == "backend-file" && strings.Contains(value, ":")
-		if len(values) > 1 || isURL && strings.ContainsAny(value, "@?=") {
+		isURL := name == "backend" || (name == "backend-file" && strings.Contains(value, ":"))
+		if len(values) > 1 || (isURL && strings.ContainsAny(value, "@?=")) {
 			value = "URL"
 		}
 		words.WriteString(" --" + name + " " + text.ShellQuote(value))

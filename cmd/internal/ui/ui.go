@@ -86,7 +86,7 @@ func (u *Printer) Announce(lock, format string, args ...any) {
 
 // Progress is like Note, but also prints to the log of a CI job. Otherwise, a waiting job would seem to hang.
 func (u *Printer) Progress(lock, format string, args ...any) {
-	if u.ForPeople() || u.CI && !u.Quiet {
+	if u.ForPeople() || (u.CI && !u.Quiet) {
 		u.Print("", lock, fmt.Sprintf(format, args...))
 	}
 }
@@ -146,7 +146,7 @@ func jsonLine(level, lock, msg string) string {
 		Level string    `json:"level"`
 		Lock  string    `json:"lock,omitempty"`
 		Msg   string    `json:"msg"`
-	}{time.Now(), level, lock, msg}, false) // a Builder takes all
+	}{time.Now(), level, lock, msg}, false) // writing to memory does not fail
 	return line.String()
 }
 

@@ -36,7 +36,8 @@ func (o *order) newerInQueue(v view, token string) error {
 		}
 	}
 	for _, h := range v.holders {
-		if o.noQueue && o.req.Owner.Replaces && o.byQueue(h.Owner) && !h.Revoked && askedAt(h.Token) > askedAt(token) {
+		orderedByClock := o.noQueue && o.req.Owner.Replaces && o.byQueue(h.Owner)
+		if orderedByClock && !h.Revoked && askedAt(h.Token) > askedAt(token) {
 			return &ReplacedError{h.Owner}
 		}
 	}

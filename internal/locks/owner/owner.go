@@ -118,12 +118,14 @@ const (
 func StateOf(o backend.Owner) State {
 	ours := isHere(o)
 	local := o.Kind == backend.Foreign && o.BootID == "" // the kernel of this host reported the pid
-	if o.Kind == backend.Detached || o.PID <= 0 || !ours && !local {
+	if o.Kind == backend.Detached || o.PID <= 0 || (!ours && !local) {
 		return Unknown
 	}
 	p, err := proc.Get(o.PID)
+	gone := errors.Is(err, fs.ErrNotExist) && isGone(o.PID)
+	reusedOrZombie := err == nil && (!sameStart(p.Start, o.Start) || p.Zombie)
 	switch {
-	case ours && (errors.Is(err, fs.ErrNotExist) && isGone(o.PID) || err == nil && (!sameStart(p.Start, o.Start) || p.Zombie)):
+	case ours && (gone || reusedOrZombie):
 		return Ended
 	case err != nil:
 		return Unknown // another program may have passed the lock on to a child process

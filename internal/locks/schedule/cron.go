@@ -43,7 +43,7 @@ func (p Period) cronWindow(t time.Time) (from, to time.Time) {
 		return p.cron.lastShown(t), p.cron.nextShown(t)
 	}
 	next := p.cron.after(readingAt(t))
-	for !t.Before(p.firstAt(next)) { // the clock has been set back behind it
+	for !t.Before(p.firstAt(next)) { // after the clock was set back, this time may have been due already
 		next = p.cron.after(next)
 	}
 	return p.firstAt(p.cron.before(next)), p.firstAt(next)

@@ -114,7 +114,8 @@ func (rec record) health(length time.Duration, lock backend.Status) Health {
 		h.Due = cmp.Or(h.Due, unanswered[0].At.time())
 	}
 	h.In = h.Due.Sub(now)
-	if h.Last != nil && !h.Last.Succeeded() && !h.Running && slices.Contains(rec.Retry, h.Period) {
+	lastFailed := h.Last != nil && !h.Last.Succeeded() && !h.Running
+	if lastFailed && slices.Contains(rec.Retry, h.Period) {
 		h.RetryOnly = h.In > 0
 		h.In = -h.Last.Ago
 	}

@@ -105,7 +105,7 @@ func (j *Job) Claim(ctx context.Context, last *backend.LastRun) (skip *Skip, err
 	})
 	if skip != nil {
 		skip.Rescheduled = skip.Rescheduled && err == nil
-		return skip, nil // only that or a repair may have failed
+		return skip, nil // the skip is right even if the record could not be updated
 	}
 	return nil, err
 }

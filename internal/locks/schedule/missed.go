@@ -48,7 +48,8 @@ func (rec record) overdue(length time.Duration, now time.Time) bool {
 func (rec record) unanswered(length time.Duration) (events []event) {
 	starts := rec.startsOf(length)
 	for _, e := range rec.History {
-		if e.wasDue() && lengthOf(e.Period) == length && (len(starts) == 0 || starts[0].Started.Before(e.At.time())) {
+		afterLastRun := len(starts) == 0 || starts[0].Started.Before(e.At.time())
+		if e.wasDue() && lengthOf(e.Period) == length && afterLastRun {
 			events = append(events, e)
 		}
 	}
@@ -74,7 +75,7 @@ func (s start) missedAt() time.Time {
 	}
 	next := s.Length
 	if s.Period == "month" {
-		inside := s.To.UTC().Add(14 * time.Hour) // in every time zone
+		inside := s.To.UTC().Add(14 * time.Hour) // no zone is more than 14 hours ahead, so the month has begun in UTC too
 		next = inside.AddDate(0, 1, 0).Sub(inside)
 	}
 	return s.To.Add(next + summerTime(s.Length))

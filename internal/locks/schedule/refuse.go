@@ -87,7 +87,7 @@ func (j *Job) runningStart(ctx context.Context, rec record, r request, holders [
 	}
 	_, later, err := place{j.store, j.name}.load(ctx)
 	if err == nil && !slices.ContainsFunc(later.Starts, func(l start) bool { return l.Token == s.Token && l.Result == nil }) {
-		err = errConflict // it has not crashed, but has just ended
+		err = errConflict // the run has ended since rec was read, so the caller must read it again
 	}
 	return nil, err
 }
