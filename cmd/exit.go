@@ -192,7 +192,7 @@ func (a *app) explain(lock string, err error) *exitError {
 func (a *app) busy(lock string, busy *backend.BusyError, code int) *exitError {
 	e := &exitError{
 		code: code, lock: lock, mild: true, outcome: outcomeBusy, msg: "busy: " + status.DescribeHolders(busy.Holders, busy.Ahead),
-		hint: "wait for it with -w 5m; for details: " + a.settings.inspectCommand(lock),
+		hint: "wait for it with -w 5m; for details: " + a.settings.inspectBusy(lock, busy),
 	}
 	for _, h := range busy.Holders {
 		if status.Stuck(h) {

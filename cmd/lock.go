@@ -164,7 +164,7 @@ func replaced(by backend.Owner) error {
 func (a *app) gaveUp(req backend.Request, f *lockFlags, busy *backend.BusyError, reason string) error {
 	e := a.busy(req.Name, busy, int(f.busyCode))
 	e.msg = reason + ", " + e.msg
-	e.hint = "for details: " + a.settings.inspectCommand(req.Name)
+	e.hint = "for details: " + a.settings.inspectBusy(req.Name, busy)
 	return e
 }
 

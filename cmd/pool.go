@@ -74,3 +74,19 @@ func (o *runOptions) checkInheritedMember() error {
 	}
 	return nil
 }
+
+// inspectBusy returns the command that shows why a lock is busy. A pool may look free while others hold its members, so the
+// command also names the first of those.
+func (s settings) inspectBusy(lock string, busy *backend.BusyError) string {
+	const mostShown = 8
+	names := []string{lock}
+	for _, h := range busy.Holders {
+		if h.Member != "" && len(names) <= mostShown && !slices.Contains(names, h.Member) {
+			names = append(names, h.Member)
+		}
+	}
+	if len(names) == 1 {
+		return s.inspectCommand(lock)
+	}
+	return s.next("inspect", names...)
+}

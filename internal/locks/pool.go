@@ -3,6 +3,7 @@ package locks
 import (
 	"context"
 	"errors"
+	"math"
 	"slices"
 	"time"
 
@@ -45,7 +46,7 @@ func (a *Attempt) awaitMember(ctx context.Context, slot Lock) (Lock, error) {
 	defer queues.leave()
 	for {
 		pause := pauses.Next()
-		v := a.viewPool(ctx, slot)
+		v := a.viewPool(ctx, slot.Grant().Fence)
 		allowed := reserved.allows(v)
 		l, err := Lock{}, error(&backend.BusyError{Holders: v.holders, Ahead: v.ahead})
 		if allowed {
@@ -57,9 +58,9 @@ func (a *Attempt) awaitMember(ctx context.Context, slot Lock) (Lock, error) {
 			return l, err
 		case !allowed && len(v.free) > 0: // the pool is not busy until a run ahead has taken the free member
 		case isBusy && over:
-			return l, &acquire.LockError{Request: req, Err: &acquire.TimeoutError{Busy: busy}}
+			return l, a.failed(&acquire.TimeoutError{Busy: busy})
 		case over, req.NoWait:
-			return l, &acquire.LockError{Request: req, Err: err}
+			return l, a.failed(err)
 		case isBusy && pause == memberPoll && a.blocksOneOf(ctx, busy.Holders):
 			return l, acquire.ErrStartOver
 		case isBusy && !told && pause >= worthALine:
@@ -149,6 +150,30 @@ func (a *Attempt) holdersOf(ctx context.Context, names []string) map[string][]ba
 		holders[st.Name] = st.Holders
 	}
 	return holders
+}
+
+// showMembers puts the holders of the members into an error that says that all slots of a pool are taken. If a member is free,
+// the slots explain more, and the error stays as it is.
+func (a *Attempt) showMembers(ctx context.Context, err error) {
+	failed, ok := errors.AsType[*acquire.LockError](err)
+	if !ok || len(a.plan.Pool) == 0 || failed.Request.Name != a.name() {
+		return
+	}
+	var busy *backend.BusyError
+	switch e := failed.Err.(type) {
+	case *backend.BusyError:
+		busy = e
+	case *acquire.TimeoutError:
+		busy = e.Busy
+	case *acquire.QueueFullError:
+		busy = e.Busy
+	default:
+		return
+	}
+	if v := a.viewPool(ctx, math.MaxUint64); len(v.free) == 0 {
+		busy.Holders = v.holders
+		busy.Ahead += v.ahead
+	}
 }
 
 // ofMember returns the holders of a member with its name, for messages.

@@ -21,9 +21,10 @@ type poolView struct {
 	ahead      int              // runs that have an earlier slot, and no member yet
 }
 
-// viewPool reads the slots and the members. A member that cannot be read counts as free, so the request for it reports why.
-func (a *Attempt) viewPool(ctx context.Context, slot Lock) (v poolView) {
-	holders := a.holdersOf(ctx, append([]string{slot.Name}, a.plan.Pool...))
+// viewPool reads the slots and the members, for the run whose slot has this fencing token. A member that cannot be read
+// counts as free, so the request for it reports why.
+func (a *Attempt) viewPool(ctx context.Context, fence uint64) (v poolView) {
+	holders := a.holdersOf(ctx, append([]string{a.name()}, a.plan.Pool...))
 	for _, name := range a.plan.Pool {
 		if len(holders[name]) == 0 {
 			v.free = append(v.free, name)
@@ -32,10 +33,10 @@ func (a *Attempt) viewPool(ctx context.Context, slot Lock) (v poolView) {
 			v.holders = append(v.holders, ofMember(name, holders[name])...)
 		}
 	}
-	for _, h := range holders[slot.Name] {
-		needsMember := h.Owner.Pool == slot.Name && h.Owner.Kind == backend.Run
+	for _, h := range holders[a.name()] {
+		needsMember := h.Owner.Pool == a.name() && h.Owner.Kind == backend.Run
 		hasMember := slices.ContainsFunc(v.holders, func(m backend.Holder) bool { return sameRun(m.Owner, h.Owner) })
-		if needsMember && !hasMember && h.Fence < slot.Grant().Fence {
+		if needsMember && !hasMember && h.Fence < fence {
 			v.ahead++
 		}
 	}

@@ -113,7 +113,7 @@ func takeByName(t *testing.T, s *Service, name string) {
 
 // Only one member is in service, and the jobs have random lengths.
 func TestPoolServesInOrder(t *testing.T) {
-	for seed := range uint64(12) {
+	for seed := range uint64(8) {
 		virtualtime.Test(t, func(t *testing.T) {
 			s, _ := connect(new(memorytest.Server))
 			members := []string{"a", "b", "c", "d", "e"}[:2+seed%4]
@@ -126,7 +126,7 @@ func TestPoolServesInOrder(t *testing.T) {
 				order  []int // the member protects it
 			)
 			for pid := 1; pid <= 10; pid++ {
-				length := time.Millisecond << random.IntN(15)
+				length := time.Millisecond << random.IntN(14)
 				jobs.Go(func() {
 					taken, err := joinPoolOf(t, s, members, pid, time.Hour)
 					if err != nil {

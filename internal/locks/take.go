@@ -114,6 +114,7 @@ func (a *Attempt) takeOnce(ctx context.Context) ([]Lock, error) {
 	a.queued = true
 	taken, err := a.waiting.Take(ctx)
 	if err != nil {
+		a.showMembers(ctx, err)
 		return nil, err
 	}
 	var locks []Lock
