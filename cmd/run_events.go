@@ -2,6 +2,8 @@ package cmd
 
 import (
 	"fmt"
+	"os"
+	"slices"
 	"strings"
 
 	"github.com/dlock/dlock/cmd/internal/ui"
@@ -16,6 +18,7 @@ type runEvents struct {
 	opts *jobOptions
 
 	troubles troubles
+	refused  bool // a process that dlock may not stop was reported
 }
 
 // NotRecorded reports that the lock service has a wrong picture of a periodic job.
@@ -42,10 +45,14 @@ func (r *runEvents) Runner(e runner.Event) {
 	list := strings.Join(names, ", ")
 	switch e.Kind {
 	case runner.Stopping:
-		if e.Signal == 0 {
-			r.ui.Warn(name, "--max-run %v is over: stopping the command, SIGKILL in %s", &r.opts.maxRun, text.Exact(e.Grace))
-		} else {
+		switch {
+		case e.Signal != 0:
 			r.ui.Detail(name, "got %s: stopping the command, SIGKILL in %s", signalName(e.Signal), text.Exact(e.Grace))
+		case list != "" && backgrounds[r.opts.background] == runner.Wait:
+			r.ui.Warn(name, "--max-run %v is over: the command has ended, but left running: %s. Stopping them, SIGKILL in %s. "+
+				"If the job does not need them, add --background kill", &r.opts.maxRun, list, text.Exact(e.Grace))
+		default:
+			r.ui.Warn(name, "--max-run %v is over: stopping the command, SIGKILL in %s", &r.opts.maxRun, text.Exact(e.Grace))
 		}
 	case runner.Killing:
 		r.ui.Warn(name, "got %s again: killing the command with SIGKILL", signalName(e.Signal))
@@ -71,7 +78,10 @@ func (r *runEvents) Runner(e runner.Event) {
 		r.ui.Advise(name, "the command ended, and left a daemon that goes on without the lock: %s", list)
 		r.ui.Hint("to keep the lock for daemons, add --background wait-daemons")
 	case runner.NotPermitted:
-		r.ui.Warn(name, "no permission to stop %s", list)
+		r.notPermitted(list)
+	case runner.OnlyShell:
+		r.ui.Warn(name, "with --kill-mode mixed, only the shell of -c got the signal, and not %s. "+
+			"Write exec before the program, or leave out --kill-mode mixed", list)
 	case runner.Remaining:
 		r.ui.Warn(name, "still running at the end of the lease: %s", list)
 	case runner.Unguarded:
@@ -81,6 +91,23 @@ func (r *runEvents) Runner(e runner.Event) {
 			"look for a limit or a system call filter in: journalctl -k", e.Err)
 	}
 }
+
+// notPermitted warns only once, since each further step of such a job is another process. The warning itself has the
+// remedy, since cron gets no hints.
+func (r *runEvents) notPermitted(list string) {
+	if r.refused {
+		r.ui.Detail(r.opts.name, "no permission to stop %s", list)
+		return
+	}
+	r.refused = true
+	sudo := "sudo"
+	if slices.ContainsFunc([]string{"DLOCK_BACKEND", "DLOCK_BACKEND_FILE", "DLOCK_NAMESPACE", "DLOCK_JOB_LOCKS"}, hasVariable) {
+		sudo = "sudo -E" // without these variables, dlock would take another lock
+	}
+	r.ui.Warn(r.opts.name, "no permission to stop %s, so the job may go on. Put %s before dlock, and not inside the job", list, sudo)
+}
+
+func hasVariable(name string) bool { return os.Getenv(name) != "" }
 
 // pids lists processes for a message.
 func pids(list []proc.Process) string {
