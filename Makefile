@@ -10,6 +10,7 @@
 # make test-upgrade     today's dlock beside every release, on all services or BACKEND; needs the git history and micromamba
 # make test-versions    the conformance suite on all servers of tools/servers.txt, or on SERVERS; needs micromamba
 # make test-systemd     the units of docs/systemd.md under real systemd, on an emulated host; needs root once
+# make test-macos       the tests of processes, terminals and file locks that need no tool of Linux
 # make full             also the tests that need many other programs, with the race detector and long repetitions
 # make torture          no overlap and no needless stop under faults, for DURATION, over all services or BACKEND, from SEED
 # make faults           kills FAULTS dlocks, and lets the server hang as often, for PARALLEL services at a time
@@ -41,7 +42,7 @@ export GOFLAGS := -trimpath $(GOFLAGS)
 
 .PHONY: build package snapshot release lint vulnerabilities
 .PHONY: check test programs tests-installed tests-built tests-built-heavy test-kubernetes test-upgrade test-versions test-systemd record-release
-.PHONY: full full-light full-heavy full-race full-race-heavy full-long full-searches
+.PHONY: full full-light full-heavy full-race full-race-heavy full-long full-searches full-portable test-macos
 .PHONY: torture torture-exclusion torture-survival faults long-run fuzz speed speed-queue speed-inspect speed-outage
 
 build:
@@ -147,7 +148,7 @@ SEARCHES = ^(TestExploreAll|TestEveryOrderOf.*|TestYear|TestYearWithCron|TestThe
 full:
 	./tools/install-deps full
 	$(MAKE) programs
-	$(MAKE) -j1 --keep-going full-light full-heavy full-searches
+	$(MAKE) -j1 --keep-going full-light full-heavy full-portable full-searches
 
 full-light:
 	$(MAKE) -j2 --keep-going full-race test-kubernetes
@@ -164,6 +165,14 @@ full-race-heavy:
 
 full-long:
 	DLOCK_FULL=1 go test $(FULLFLAGS) -parallel 8 ./testscripts
+
+# Linux runs the code for macOS. GOFLAGS also reaches the dlock that the tests build.
+full-portable:
+	DLOCK_INTEGRATION= GOFLAGS='$(GOFLAGS) -tags=portable' go test $(TESTFLAGS) -count=1 ./...
+
+test-macos:
+	DLOCK_INTEGRATION= go test ./internal/proc ./internal/locks/keeper ./internal/locks/owner ./cmd/internal/job/background
+	DLOCK_INTEGRATION= go test -run '^(TestConformance|TestSteps.*)$$' ./backend/file ./testscripts
 
 full-searches:
 	DLOCK_FULL=1 go test $(FULLFLAGS) -run '$(SEARCHES)' ./backend/queue ./backend/record ./backend/redis ./internal/locks/schedule

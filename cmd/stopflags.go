@@ -83,7 +83,7 @@ func checkBackground(value string) error {
 	switch action, known := backgrounds[value]; {
 	case !known:
 		return usageError("invalid --background %q: use wait, wait-daemons, kill or ignore", value)
-	case action == runner.WaitDaemons && !proc.Listable():
+	case action == runner.WaitDaemons && !(proc.Subreapers && proc.Listable()):
 		return &exitError{
 			code: exitUsage, msg: "--background wait-daemons needs Linux with /proc to see daemons",
 			hint: "keep the server in the foreground, and leave out --background",

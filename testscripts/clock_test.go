@@ -43,6 +43,7 @@ var wallClockFiles = map[string]string{
 	"../backend/kubernetes/period.go":                 "the starts of periodic jobs",
 	"../internal/locks/schedule/job.go":               "the starts of periodic jobs",
 	"../internal/boottime/virtualtime/virtualtime.go": "the simulated clock of tests",
+	"../internal/proc/proc_darwin.go":                 "macOS dates the start of a process by it",
 	"../internal/locks/schedule/store.go":             "the starts of periodic jobs",
 	"../internal/locks/schedule/order.go":             "the order of runs with --replace",
 	"../internal/locks/schedule/notes.go":             "the history of periodic jobs",

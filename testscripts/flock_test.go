@@ -80,6 +80,9 @@ func TestFlockIsADropIn(t *testing.T) {
 	ours := program + " flock"
 	for _, form := range flockForms {
 		t.Run(form.what, func(t *testing.T) {
+			if portable && (form.what == "waiting" || form.what == "the command outlives it") {
+				t.Skip("needs a blocking flock(2), or the default action of SIGUSR1")
+			}
 			for _, pair := range [][2]string{{original, original}, {ours, original}, {original, ours}, {link, link}} {
 				if got := flockScript(t, t.TempDir(), pair[0], pair[1], form.script); got != form.want {
 					t.Errorf("A=%s B=%s\n%s\ngot  %s\nwant %s", pair[0], pair[1], form.script, got, form.want)
@@ -91,6 +94,9 @@ func TestFlockIsADropIn(t *testing.T) {
 
 // TestFlockWithFcntl holds the lock itself, since older versions of flock(1) lack --fcntl.
 func TestFlockWithFcntl(t *testing.T) {
+	if portable {
+		t.Skip("--fcntl needs Linux")
+	}
 	dir := t.TempDir()
 	f, err := os.Create(filepath.Join(dir, "f"))
 	if err != nil {
@@ -101,8 +107,8 @@ func TestFlockWithFcntl(t *testing.T) {
 		t.Fatal(err)
 	}
 	const script = `for o in '' --fcntl '--fcntl -s' --length=10 --length=11 --start=20; do is $A -w .01 $o f true; done
-		exec 9>g; $A --fcntl 9; is $A -n --fcntl g true; $A --fcntl -u 9; is $A -n --fcntl g true`
-	if got, want := flockScript(t, dir, "dlock flock", "", script), "0 1 0 0 1 0 1 0"; got != want {
+		exec 9>g; $A --fcntl 9; is $A -n --fcntl g true; $A --fcntl -u 9; is $A -n --fcntl g true; is $A --f g true`
+	if got, want := flockScript(t, dir, "dlock flock", "", script), "0 1 0 0 1 0 1 0 0"; got != want {
 		t.Errorf("exit codes %s, want %s", got, want)
 	}
 }
@@ -120,7 +126,7 @@ func TestFlockWithFD(t *testing.T) {
 		{`is $A -F --fd 9 -c "[ \$PPID = $$ ]"; is $A --fd 9 missing`, "0 69"},
 		{`for fd in 3 200 -1; do is $A --fd $fd echo ran; done`, "65 65 65"},
 		{`for a in --fd '--fd x true' '--fd 9 -c' '--fd 9 -c a b' '--fd 9 -oF true'; do is $A $a; done | uniq`, "64"},
-		{`is $A --f f true; is $B f $A -n --co 3 f true`, "0 3"},
+		{`is $B f $A -n --co 3 f true`, "3"},
 	} {
 		if got := flockScript(t, t.TempDir(), "dlock flock", "flock", "exec 9>f; "+form.script); got != form.want {
 			t.Errorf("%s\ngot  %s\nwant %s", form.script, got, form.want)

@@ -29,10 +29,14 @@ import (
 	"github.com/dlock/dlock/backend/backendtest/zktest"
 	"github.com/dlock/dlock/cmd"
 	"github.com/dlock/dlock/internal/integration"
+	"github.com/dlock/dlock/internal/proc"
 )
 
 // patience is how long a test waits for something that must happen.
 const patience = 60 * time.Second
+
+// portable reports whether dlock runs its code for macOS and FreeBSD, as with "make full-portable".
+const portable = !proc.Subreapers
 
 // program makes the program under test a part of this one. So go test runs the tests again after a change of it.
 var program any
@@ -237,6 +241,8 @@ func runScripts(t *testing.T, files []string, url place, lease bool) {
 			switch cond {
 			case "integration":
 				return integration.Enabled(), nil
+			case "portable":
+				return portable, nil
 			case "root":
 				return os.Geteuid() == 0, nil
 			case "lease":

@@ -46,5 +46,13 @@ jobs:
       - uses: actions/checkout@v5
       - uses: ./.github/actions/go
       - run: make ${{ matrix.target }}
+  macos:
+    runs-on: macos-latest
+    timeout-minutes: 30
+    continue-on-error: true # until it has passed once, it must not block a release
+    steps:
+      - uses: actions/checkout@v5
+      - uses: ./.github/actions/go
+      - run: make test-macos
   vulnerabilities:
     uses: ./.github/workflows/vulnerabilities.yml
