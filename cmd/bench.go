@@ -20,6 +20,7 @@ import (
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/bench"
 	"github.com/dlock/dlock/cmd/internal/show/terminal"
+	"github.com/dlock/dlock/internal/atomicfile"
 	"github.com/dlock/dlock/internal/locks/target"
 	"github.com/dlock/dlock/internal/text"
 )
@@ -267,7 +268,7 @@ func createPage(path string) (*pageFile, error) {
 	if path == "" {
 		return nil, nil
 	}
-	f, err := os.Create(path)
+	f, err := atomicfile.Create(path)
 	if err != nil {
 		return nil, usageError("--html: %v", err)
 	}
@@ -289,5 +290,5 @@ func (p *pageFile) drop() error {
 	if p == nil {
 		return nil
 	}
-	return errors.Join(p.Close(), os.Remove(p.Name()))
+	return errors.Join(p.Close(), atomicfile.Remove(p.Name()))
 }

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"os"
 	"slices"
 	"time"
 
@@ -195,7 +194,7 @@ func (a *app) inspect(o *inspectOptions) error {
 	service, t, err := a.service()
 	if err != nil {
 		if o.format == formatPrometheus && o.output != "" {
-			_ = os.Remove(o.output) // it would still say that the service works
+			_ = atomicfile.Remove(o.output) // it would still say that the service works
 		}
 		return err
 	}
