@@ -26,6 +26,7 @@ type client struct {
 	connections connections
 	secret      string // the token and the password that it sends
 	encrypted   bool
+	emptyFile   string // names the token file if that has left the client without a token
 }
 
 // connections keep the requests of watchers apart from all others. The release of a lock cancels the query of its
@@ -142,6 +143,7 @@ func newClient(o Options, clock *record.HTTPClock) (*client, error) {
 		c.HttpAuth = u.HttpAuth
 	}
 	var made *api.Client
+	emptyFile := c.TokenFile
 	err := readFiles(c)
 	if err == nil {
 		made, err = api.NewClient(c)
@@ -153,11 +155,14 @@ func newClient(o Options, clock *record.HTTPClock) (*client, error) {
 	usual.DisableKeepAlives, usual.MaxIdleConnsPerHost, usual.DisableCompression = false, parallelBatches, true
 	all := connections{httpclient.Bounded(usual, mostRequests), usual.Clone()}
 	*c.HttpClient = *httpclient.New(clock.Transport(all))
+	if c.Token != "" {
+		emptyFile = ""
+	}
 	secret := c.Token // also that of a token file
 	if c.HttpAuth != nil {
 		secret += "\x00" + c.HttpAuth.Username + "\x00" + c.HttpAuth.Password
 	}
-	return &client{made, all, secret, c.Scheme == "https"}, nil
+	return &client{made, all, secret, c.Scheme == "https", emptyFile}, nil
 }
 
 // readFiles reads the token and the certificates that c needs. The library would read files of any size, and also fail

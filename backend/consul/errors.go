@@ -31,6 +31,9 @@ func (b *Backend) lost(cause string) error {
 func (b *Backend) translate(ctx context.Context, c *client, err error) error {
 	err = b.opts.translate(ctx, err)
 	e, ok := errors.AsType[*backend.ServiceError](err)
+	if ok && e.Kind == backend.ErrDenied && c.emptyFile != "" {
+		e.Msg = fmt.Sprintf("%s wants an ACL token, but the token file %s is empty", b.opts.address(), c.emptyFile)
+	}
 	if !ok || !b.accepted.Load() {
 		return err
 	}
@@ -62,7 +65,8 @@ func (o *Options) translate(ctx context.Context, err error) error {
 	if status, ok := errors.AsType[api.StatusError](err); ok {
 		return o.fromServer(status.Code, strings.TrimSpace(status.Body), err)
 	}
-	if body, ok := strings.CutPrefix(err.Error(), "Failed request: "); ok { // of a transaction, without the status
+	// For a failed transaction, the client library returns only the text of the answer, without its status.
+	if body, ok := strings.CutPrefix(err.Error(), "Failed request: "); ok {
 		return o.fromServer(http.StatusInternalServerError, strings.TrimSpace(body), err)
 	}
 	e := httpclient.NetworkError(o.address(), err)

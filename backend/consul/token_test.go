@@ -125,6 +125,20 @@ func TestMissingRight(t *testing.T) {
 	}
 }
 
+func TestEmptyTokenFileIsNamed(t *testing.T) {
+	t.Parallel()
+	file := filepath.Join(t.TempDir(), "token")
+	if err := os.WriteFile(file, []byte(" \n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	b := open(t, consultest.StartSecured(t, uuid.NewString()).URL()+"/x?token-file="+file, "")
+	defer b.Close()
+	_, err := b.Acquire(t.Context(), backendtest.Request("j", backendtest.Exclusive))
+	if !errors.Is(err, backend.ErrDenied) || !strings.Contains(err.Error(), file+" is empty") {
+		t.Errorf("%v, want a refusal that names the empty file", err)
+	}
+}
+
 // TestCertificateChanges checks that a holder goes on when the agent gets a certificate of another
 // authority, whose own is in the file that the URL names.
 func TestCertificateChanges(t *testing.T) {
