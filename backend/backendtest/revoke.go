@@ -2,6 +2,7 @@ package backendtest
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 
@@ -50,6 +51,32 @@ func revokeRunNow(t *testing.T, e *env) {
 	mustBeGone(t, h)
 	e.busy(t, Request("j", Exclusive))
 	MustRelease(t, second)
+}
+
+// forgetAfterRevokeNow forgets a lock whose former holder has noticed the loss, and is still stopping its command.
+func forgetAfterRevokeNow(t *testing.T, e *env) {
+	b := e.client(t)
+	for name, mode := range map[string]backend.Mode{"exclusive": Exclusive, "shared": Shared, "slots": Slots(2)} {
+		if !slices.Contains(b.Limits().Modes, mode.Kind) {
+			continue
+		}
+		h := e.acquire(t, Request(name, mode))
+		if _, err := b.Revoke(t.Context(), name, h.Grant().Token, true); err != nil {
+			mustBe(t, "revoke", err, backend.ErrUnsupported)
+			MustRelease(t, h)
+			continue
+		}
+		Eventually(t, "the holder notices the loss", func() bool {
+			_, err := h.Renew(t.Context())
+			return errors.Is(err, backend.ErrLost) || errors.Is(err, backend.ErrRevoked)
+		})
+		if f, ok := b.(backend.Forgetter); ok {
+			if err := f.Forget(t.Context(), name); err != nil {
+				t.Errorf("forget %s: %v", name, err)
+			}
+		}
+		mustBeGone(t, h)
+	}
 }
 
 func revokeFindsOne(t *testing.T, e *env) {

@@ -104,6 +104,7 @@ func conformance(limits backend.Limits) []test {
 		{"the last success is remembered", lastSuccess, needs(shared)},
 		{"revoked runs are marked", revokeRun, nil},
 		{"runs are revoked now, or not at all", revokeRunNow, nil},
+		{"a lock that was revoked now can be forgotten", forgetAfterRevokeNow, nil},
 		{"revocation finds one holder", revokeFindsOne, needs(shared)},
 		{"inspect shows holders", inspectHolders, nil},
 		{"inspect shows waiters in order", inspectWaiters, needs(shared, slots, queue)},

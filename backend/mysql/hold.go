@@ -132,9 +132,11 @@ func (h *hold) renew(ctx context.Context, s *session) (backend.Lease, error) {
 		namedLocks = h.namedLocks()
 	}
 	sent, left := h.b.clock(), time.Duration(0)
+	reconnected, removed := h.dedicated && !s.hasAliveLock, false
 	err := s.change(ctx, h.lock, func(st *state) error {
 		s.hasAliveLock = h.dedicated && st.got[0]
 		stored := st.find(token) != nil
+		removed = !stored && st.Fence >= h.holder.Fence // a restored row has a lower fencing token
 		renewed, err := st.Renew(st.now, token, ttl)
 		if err != nil {
 			return h.explainLoss(err, st, stored)
@@ -147,6 +149,12 @@ func (h *hold) renew(ctx context.Context, s *session) (backend.Lease, error) {
 		}
 		return nil
 	}, namedLocks...)
+	if reconnected && removed {
+		// release --force --now has freed the named locks, and this request has taken them again. They would keep the lock
+		// busy until the command has stopped.
+		_, _ = s.exec(ctx, "DO RELEASE_ALL_LOCKS()") // the server notices a closed connection a little later
+		s.close()
+	}
 	return backend.NewLease(sent, left, ttl), err
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/backend/contend"
 )
 
 // Attach implements backend.Backend.
@@ -109,14 +110,10 @@ func (b *Backend) Forget(ctx context.Context, name string) error {
 
 // forget deletes the rows of a free lock. It takes the queue lock, so that nobody waits and no dlock gets in meanwhile.
 func (s *session) forget(ctx context.Context, id lockID) error {
-	st, err := s.load(ctx, id, id.queueLock)
-	if err != nil {
-		return err
-	}
-	st.Expire(st.now)
+	st, err := s.loadUnused(ctx, id)
 	switch {
-	case len(st.Holders) > 0 || st.marked || !st.got[0]:
-		return fmt.Errorf("%w: somebody holds the lock or waits for it", backend.ErrInvalid)
+	case err != nil:
+		return err
 	case st.version >= uint64(st.now): // the clock was set back, and a new row would start with a lower fencing token
 		st.Last = nil
 		_, err = s.write(ctx, id, st)
@@ -130,6 +127,26 @@ func (s *session) forget(ctx context.Context, id lockID) error {
 		return nil
 	}
 	return err
+}
+
+// loadUnused takes the queue lock and reads the row. The error is backend.ErrInvalid if the lock is in use. A holder that has
+// left the row may have its named locks for another moment, so loadUnused waits briefly for those.
+func (s *session) loadUnused(ctx context.Context, id lockID) (*state, error) {
+	const tries, pause = 10, 50 * time.Millisecond
+	for range tries {
+		st, err := s.load(ctx, id, id.queueLock)
+		if err != nil {
+			return nil, err
+		}
+		st.Expire(st.now)
+		if len(st.Holders) == 0 && st.got[0] && !st.marked {
+			return st, nil
+		}
+		if len(st.Holders) > 0 || contend.Sleep(ctx, pause) != nil {
+			break
+		}
+	}
+	return nil, fmt.Errorf("%w: somebody holds the lock or waits for it", backend.ErrInvalid)
 }
 
 // Requests implements backend.Counter.
