@@ -211,6 +211,7 @@ func TestFullRecord(t *testing.T) {
 func TestRefusalWaitsForTheHoldersStart(t *testing.T) {
 	a := attempt{Options: Options{Period: calendar("day", time.UTC)}, asked: monday}
 	twin := backend.Holder{Owner: backend.Owner{Kind: backend.Run}, Mode: backend.Mode{Kind: backend.Exclusive}}
+	nameless := backend.Holder{Owner: backend.Owner{Kind: backend.Foreign}, Held: -1}
 	hung := twin
 	hung.Held = day
 	for name, c := range map[string]struct {
@@ -220,6 +221,7 @@ func TestRefusalWaitsForTheHoldersStart(t *testing.T) {
 		least, most time.Duration
 	}{
 		"a slow host":    {twin, 3 * time.Second, false, 3 * time.Second, claimDelay},
+		"no owner yet":   {nameless, time.Second, false, time.Second, 2 * time.Second},
 		"another job":    {twin, day, true, claimDelay, claimDelay + time.Second},
 		"an earlier run": {hung, day, true, 0, 0},
 	} {

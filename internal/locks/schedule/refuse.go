@@ -126,9 +126,11 @@ func (rec *record) refuse(r request, running *start) (Refusal, error) {
 	return Refusal{Overrun: true}, nil
 }
 
-// mayClaim reports whether a holder may be the same job on another host, which has not recorded its start yet.
+// mayClaim reports whether a holder may be the same job on another host, which has not recorded its start yet. On some
+// services, a new holder looks foreign until it has described itself.
 func mayClaim(h backend.Holder) bool {
-	return h.Owner.Kind == backend.Run && !h.Owner.Watched && h.Mode.Kind == backend.Exclusive && h.Held < newHolder
+	isRun := h.Owner.Kind == backend.Run && !h.Owner.Watched && h.Mode.Kind == backend.Exclusive
+	return (isRun || h.Owner.Kind == backend.Foreign) && h.Held < newHolder
 }
 
 // runOfPeriod returns the start that has used up the period of r, or that will do so if it succeeds.
