@@ -112,10 +112,7 @@ func (f *oncePerFlags) parsePeriod() (none schedule.Period, err error) {
 	case isCalendar:
 		return calendar, nil
 	case strings.ContainsAny(f.period, "*@") || len(strings.Fields(f.period)) >= 5:
-		return none, &exitError{
-			code: exitUsage, msg: fmt.Sprintf("invalid --once-per %q: a schedule of a crontab needs --cron", f.period),
-			hint: "write: --cron " + text.ShellQuote(f.period),
-		}
+		return none, needsCron(f.period)
 	case err != nil:
 		return none, usageError("invalid --once-per %q: use hour, day, week, month, or a duration such as 30s, 5m or 2d", f.period)
 	case d == 0:

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dlock/dlock/cmd/internal/show/status"
 	"github.com/dlock/dlock/internal/locks/schedule"
+	"github.com/dlock/dlock/internal/text"
 )
 
 const (
@@ -45,6 +46,15 @@ func (f *oncePerFlags) parseCron(flags flagSet, wait duration) (p schedule.Perio
 	return p, invalid
 }
 
+// needsCron returns the error for an expression in --once-per. Without quotes, only its first field arrives.
+func needsCron(period string) error {
+	e := &exitError{code: exitUsage, msg: fmt.Sprintf("invalid --once-per %q: the schedule of a crontab needs --cron", period), hint: cronHint}
+	if _, err := schedule.Cron(period, time.UTC, defaultMaxLate); err == nil {
+		e.hint = "write: --cron " + text.ShellQuote(period)
+	}
+	return e
+}
+
 // useCronDefaults keeps a job with --cron from waiting, unless a flag asks for that.
 func (o *runOptions) useCronDefaults(flags flagSet) {
 	waits := flags.Changed("wait") || o.maxWaiters > 0 || o.supersede
@@ -67,7 +77,7 @@ func (a *app) explainCronSkip(o *runOptions, summary *runSummary, by *schedule.S
 	switch {
 	case by.Rescheduled:
 		msg += "; the new schedule is stored"
-	case startedTwice:
+	case startedTwice && !a.ui.Terminal:
 		msg += "; if cron has started both, its times differ from --cron"
 	}
 	summary.Message = msg
