@@ -72,7 +72,14 @@ func behindRelay(t *testing.T, at site) setup {
 // zooKeeperEnsemble has the usual ticks, so its followers miss a silent leader after 10 s. One server of three falls silent
 // until the jobs that stay with it have been stopped.
 func zooKeeperEnsemble(t *testing.T) setup {
-	e := zktest.StartEnsemble(t, 3, "tickTime=2000", "syncLimit=5")
+	e := zktest.StartEnsemble(t, 3, "tickTime=2000", "initLimit=10", "syncLimit=5")
+	t.Cleanup(func() {
+		for _, s := range e.Servers {
+			if t.Failed() {
+				t.Logf("%s has the mode %q, and has logged:\n%s", s.Addr(), s.Mode(), s.Log())
+			}
+		}
+	})
 	silence := func(role func(testing.TB) *zktest.Server) func(time.Duration) {
 		return func(time.Duration) {
 			s := role(t)
