@@ -165,3 +165,29 @@ func TestWaitForSeveralLocksOutlastsTheirLeases(t *testing.T) {
 		})
 	}
 }
+
+// The run has a slot and waits for the only member. The outage ends the lease of the slot, so the run asks again.
+func TestReentrantRunIsAsPatientWhenItStartsOver(t *testing.T) {
+	for _, reentrant := range []bool{false, true} {
+		virtualtime.Test(t, func(t *testing.T) {
+			server, fail := failingServer()
+			s, link := connect(server)
+			member := request(2, backend.Detached)
+			member.Name, member.TTL = "a", 10*time.Minute
+			check(t, take(t, s, member).Stop())
+			time.AfterFunc(time.Minute, func() {
+				fail(5 * time.Minute)
+				link.cut(5 * time.Minute)
+			})
+			slot := request(1, backend.Run)
+			slot.Mode = backend.Mode{Kind: backend.Slots, N: 1}
+			attempt, err := s.Ask(Plan{Requests: []backend.Request{slot}, Pool: []string{"a"}, Reentrant: reentrant})
+			check(t, err)
+			locks, err := attempt.Take(t.Context())
+			defer Undo(locks)
+			if err != nil {
+				t.Errorf("reentrant %v: %v", reentrant, err)
+			}
+		})
+	}
+}

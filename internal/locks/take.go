@@ -86,7 +86,7 @@ func (a *Attempt) existing(ctx context.Context) ([]Lock, error) {
 	switch {
 	case a.plan.Token != "":
 		return a.borrow(ctx)
-	case a.plan.Reentrant:
+	case a.plan.Reentrant && !a.queued: // an outer dlock has its lock before it starts this process
 		return a.reuse(ctx)
 	case a.plan.TokenFile != nil:
 		return a.resume(ctx)
