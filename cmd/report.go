@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -62,8 +63,12 @@ func (f *reportFlags) open(flags flagSet) error {
 // would otherwise keep the result of the last run. args begins before the subcommand.
 func findReportFlags(flags flagSet, args []string) {
 	set := func(f *pflag.Flag, value string) error {
-		if f.Name == "report" || f.Name == "report-fd" {
+		switch f.Name {
+		case "report", "report-fd":
 			return flags.Set(f.Name, value)
+		case "path":
+			// No name ends the flags. An unknown one would take the command as its value, and that may have its own --report.
+			flags.ParseErrorsAllowlist.UnknownFlags = slices.Contains(args, "--")
 		}
 		return nil
 	}
