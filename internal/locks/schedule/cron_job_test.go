@@ -58,6 +58,7 @@ func TestDecideWithCron(t *testing.T) {
 		{"a second job", "r22rrs", []attempt{often.at("2h"), two.at("2h").of("b"), often.at("2h5m"), often.at("2h10m"), often.at("2h15m"), two.at("2h16m").of("b")}},
 		{"the east comes first", "rzrz", []attempt{berlin.at("1h"), two.at("2h"), berlin.at("25h"), two.at("26h")}},
 		{"the west comes first", "rzrz", []attempt{two.at("2h"), berlin.at("25h"), two.at("26h"), berlin.at("49h")}},
+		{"a repair from the west", "rrsr", []attempt{berlin.at("1h").failing(), two.at("9h").retrying(), berlin.at("10h").retrying(), berlin.at("25h")}},
 		{"beside --once-per", "resrsre", []attempt{
 			daily.at("2h"), weekdays.at("2h"), daily.at("2h"), weekdays.at("26h"), daily.at("26h"), daily.at("50h"), weekdays.at("50h")}},
 		{"after a release without starts", "rsr", []attempt{{oldRelease: true, asked: mondayPlus("2h")}, two.at("3h"), two.at("26h")}},
@@ -97,6 +98,7 @@ func TestClockToleranceFollowsTheShortestGap(t *testing.T) {
 
 func TestMissedWithCron(t *testing.T) {
 	two, weekdays, minutely := cronIn(t, "0 2 * * *", time.UTC), cronIn(t, "0 2 * * 1-5", time.UTC), cronIn(t, "* * * * *", time.UTC)
+	berlin := cronIn(t, "0 2 * * *", zone(t, "Europe/Berlin"))
 	resumed := []attempt{minutely.at("0s")}
 	for minute := 20; minute < 80; minute++ {
 		resumed = append(resumed, minutely.at(fmt.Sprint(minute, "m")))
@@ -109,6 +111,7 @@ func TestMissedWithCron(t *testing.T) {
 		"a weekend":          {[]attempt{weekdays.at("98h")}, "170h9m", "170h10m"},
 		"a first start":      {[]attempt{two.at("14h")}, "14h1m", "26h10m"},
 		"a retry":            {[]attempt{two.at("2h"), two.at("26h").failing(), two.at("40h").retrying()}, "40h1m", "50h10m"},
+		"a retry from afar":  {[]attempt{two.at("2h").failing(), berlin.at("9h").retrying()}, "26h9m", "26h10m"},
 		"a short gap":        {[]attempt{minutely.at("0s"), minutely.at("10m")}, "10m", "21m"},
 		"a late start":       {[]attempt{two.at("2h"), two.at("30h")}, "31h", "30h59m"},
 		"a gap of months":    {[]attempt{two.at("2h"), two.at("2402h")}, "2403h", "2402h59m"},

@@ -37,7 +37,7 @@ func decide(starts []start, last *backend.LastRun, r request) (next []start, use
 	if i := slices.IndexFunc(next, r.usedUpBy); i >= 0 {
 		return r.adopt(next, next[i]), new(next[i]), nil
 	}
-	return slices.Insert(next, 0, r.start), nil, nil
+	return slices.Insert(next, 0, r.startAfter(next)), nil, nil
 }
 
 func (r request) isAmong(starts []start) bool {

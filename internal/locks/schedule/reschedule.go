@@ -32,6 +32,16 @@ func (r request) inOtherZone(s start) bool {
 	return r.Cron != "" && sameExpression(s.Cron, r.Cron) && overlaps && !same
 }
 
+// startAfter returns the start that r stores. A retry from another time zone keeps the window of the failed run, since its
+// own could cover the next scheduled time.
+func (r request) startAfter(starts []start) start {
+	own := r.start
+	if i := slices.IndexFunc(starts, r.inOtherZone); i >= 0 && r.Asked.Add(early).Before(starts[i].To) {
+		own.From, own.To = starts[i].From, starts[i].To
+	}
+	return own
+}
+
 // reschedule gives the expression of a skipped start to the job's newest start, and reports whether it was new.
 func (rec *record) reschedule(r request) bool {
 	i := slices.IndexFunc(rec.Starts, r.ofSameJob)
