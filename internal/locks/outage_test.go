@@ -1,6 +1,7 @@
 package locks
 
 import (
+	"context"
 	"errors"
 	"sync/atomic"
 	"testing"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/backendtest/memorytest"
+	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/internal/boottime/virtualtime"
 	"github.com/dlock/dlock/internal/locks/acquire"
 	"github.com/dlock/dlock/internal/locks/schedule"
@@ -187,6 +189,39 @@ func TestReentrantRunIsAsPatientWhenItStartsOver(t *testing.T) {
 			defer Undo(locks)
 			if err != nil {
 				t.Errorf("reentrant %v: %v", reentrant, err)
+			}
+		})
+	}
+}
+
+// slowLogin is a service whose login program needs nearly all the time that it may take.
+type slowLogin struct{ backend.Backend }
+
+func (b slowLogin) Limits() backend.Limits {
+	limits := b.Backend.Limits()
+	limits.Login = backend.LoginLimit
+	return limits
+}
+
+func (b slowLogin) Acquire(ctx context.Context, req backend.Request) (backend.Hold, error) {
+	login, stop := backend.AtLeast(ctx, backend.LoginLimit)
+	defer stop()
+	if err := contend.Sleep(login, backend.LoginLimit-time.Second); err != nil {
+		return nil, err
+	}
+	return b.Backend.Acquire(ctx, req)
+}
+
+func TestShortWaitLeavesTimeForTheLogin(t *testing.T) {
+	for _, wait := range []time.Duration{0, time.Second, 5 * time.Second} {
+		virtualtime.Test(t, func(t *testing.T) {
+			s := Open(slowLogin{new(memorytest.Server).Open("")})
+			req := request(1, backend.Run)
+			req.NoWait = wait == 0
+			taken, err := ask(t, s, req, acquire.Options{Wait: wait}).Take(t.Context())
+			defer Undo(taken)
+			if err != nil {
+				t.Errorf("--wait %v: %v", wait, err)
 			}
 		})
 	}

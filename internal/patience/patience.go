@@ -35,12 +35,12 @@ func Starting(configured, gap time.Duration) time.Duration {
 }
 
 // PastWait returns how long a wait may go on after its end, while the service does not work. Otherwise a short --wait would
-// be less patient than --no-wait. left is the rest of the wait, and req has the outage of Starting.
-func PastWait(req backend.Request, left time.Duration) time.Duration {
+// be less patient than --no-wait. req has the outage of Starting, login is Limits.Login, and left is the rest of the wait.
+func PastWait(req backend.Request, login, left time.Duration) time.Duration {
 	if req.Outage > 0 {
-		return contend.Overtime(req)
+		return login + contend.Overtime(req)
 	}
-	if first := max(firstAnswer, req.Connect); left < first {
+	if first := login + max(firstAnswer, req.Connect); left < first {
 		return first
 	}
 	return 0

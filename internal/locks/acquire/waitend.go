@@ -15,7 +15,7 @@ import (
 // must be set.
 func (w *waiter) limitWait(ctx context.Context, req *backend.Request) (context.Context, context.CancelFunc) {
 	end := w.asked.Add(w.o.Wait)
-	extra := patience.PastWait(*req, time.Until(end))
+	extra := patience.PastWait(*req, w.b.Limits().Login, time.Until(end))
 	if extra == 0 || w.b.Limits().NoDeadline { // a kernel always answers
 		return context.WithDeadlineCause(ctx, end, errWaitOver)
 	}
