@@ -6,8 +6,22 @@ import (
 
 	"github.com/dlock/dlock/backend/services"
 	"github.com/dlock/dlock/internal/locks"
+	"github.com/dlock/dlock/internal/shebang"
 	"github.com/dlock/dlock/runner"
 )
+
+// findCommand returns the path of the command. With --cron, a script without its interpreter must not take the lock, since
+// the hosts that could run it would find the lock busy, and give up.
+func (o *runOptions) findCommand() (string, error) {
+	path, err := runner.Find(o.command[0])
+	if err != nil || o.oncePer.cron == "" || !o.noWait {
+		return path, err
+	}
+	if err := shebang.Check(path); err != nil {
+		return "", &runner.StartError{Name: o.command[0], Code: 126, Err: err}
+	}
+	return path, nil
+}
 
 // noteUnfound is noteUnstarted before the lock service is open. It stores no name that is a misplaced URL, since that may
 // contain a password.

@@ -69,7 +69,7 @@ func (a *app) run(o *runOptions, summary *runSummary) error {
 	j := newJob(a, &o.jobOptions, runner.Subscribe())
 	defer j.guard.Close()
 	line := mistakes.Run{Name: o.name, Named: o.named, AfterDash: o.afterDash, Command: o.command}
-	path, err := runner.Find(o.command[0])
+	path, err := o.findCommand()
 	if err != nil {
 		a.noteUnfound(o, err)
 		return line.NotFound(err)

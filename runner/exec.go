@@ -2,14 +2,14 @@ package runner
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
-	"fmt"
-	"io"
 	"os"
-	"strings"
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/dlock/dlock/internal/shebang"
 )
 
 // shell runs scripts that do not name an interpreter.
@@ -25,7 +25,7 @@ func startCommand(spec Spec, files inherited, sys *syscall.SysProcAttr) (pid int
 	if !errors.Is(err, unix.ENOEXEC) {
 		return pid, explain(spec, err)
 	}
-	if head := firstLine(spec.Path); bytes.IndexByte(head, 0) >= 0 {
+	if head := shebang.FirstLine(spec.Path); bytes.IndexByte(head, 0) >= 0 { // a shell also takes this for a program
 		return 0, &StartError{spec.Args[0], codeCannotExecute, errors.New("is neither a script nor a program for this machine")}
 	}
 	args := append([]string{shell, spec.Path}, spec.Args[1:]...)
@@ -40,28 +40,10 @@ func explain(spec Spec, err error) error {
 	}
 	if errors.Is(err, unix.ENOENT) && executable(spec.Path) == nil {
 		// The file exists, so its interpreter or loader is missing.
-		reason := errors.New("the loader that it needs is missing; it may be built for another C library, such as glibc on Alpine")
-		if line, ok := bytes.CutPrefix(firstLine(spec.Path), []byte("#!")); ok {
-			interpreter, _, _ := strings.Cut(strings.TrimLeft(string(line), " \t"), " ")
-			reason = fmt.Errorf("its interpreter %q is missing", interpreter)
-		}
-		return &StartError{spec.Args[0], codeCannotExecute, reason}
+		noLoader := errors.New("the loader that it needs is missing; it may be built for another C library, such as glibc on Alpine")
+		return &StartError{spec.Args[0], codeCannotExecute, cmp.Or(shebang.Check(spec.Path), noLoader)}
 	}
 	return notStartable(spec.Args[0], err)
-}
-
-// firstLine returns the beginning of a file up to its first line break. Like a shell,
-// startCommand takes a file with a NUL byte there for a program.
-func firstLine(path string) []byte {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil
-	}
-	defer f.Close()
-	head := make([]byte, 256)
-	n, _ := io.ReadFull(f, head)
-	line, _, _ := bytes.Cut(head[:n], []byte("\n"))
-	return line
 }
 
 // StartAgain starts this program once more under another name, with the same arguments, in a new
