@@ -25,7 +25,9 @@ var flockForms = []struct{ what, script, want string }{
 	{"spellings of no wait", `for n in --nb --nonblock --nonblocking --non -xn -w0 '--timeout 0' '-n -w 600'; do is $A f $B $n f true; done`, "1 1 1 1 1 1 1 1"},
 	{"timeouts", `for w in '-w 0.01' -xw.01 --wait=1e-2 '--time .01'; do is $A f $B $w f true; done; is $A -w 600 f true`, "1 1 1 1 0"},
 	{"conflict exit codes", `is $A f $B -nE0 f false; is $A f $B -w .01 --conflict-exit-code=255 f true; is $A -E 9 f false`, "0 255 1"},
-	{"waiting", `exec 9>f; $A 9; for w in '' -w600; do $B $w f echo in 9>&- & queued $!; done; echo out; $A -u 9; wait`, "out in in"},
+	// The process that took the lock stays alive. Otherwise /proc/locks hides the lock and its waiters in a container.
+	{"waiting", `mkfifo held done; $A f -c ': >held; cat done; echo out' & cat held
+		for w in '' -w600; do $B $w f echo in & queued $!; done; : >done; wait`, "out in in"},
 	{"a descriptor in a subshell", `($A -n 9; is $B -n f true) 9>f; is $B -n f true`, "1 0"},
 	{"any descriptor", `exec 4<>f 3<f; $A -n 4; is $B -n 3; is $B -w .01 3; $B --unlock 4; is $A -n 3; is $B -n 0 <f`, "1 1 0 1"},
 	{"a conversion", `exec 9>>f; $A -s 9; is $B -ns f true; $A -x 9; is $B -ns f true`, "0 1"},
