@@ -14,6 +14,7 @@ import (
 )
 
 func FuzzParseURL(f *testing.F) {
+	f.Setenv("PGUSER", "u") // in a container, the account may have no name
 	backendtest.URLs(f, schemes, func(raw string) (string, error) {
 		o, err := ParseURL(raw)
 		return o.address(), err
@@ -21,10 +22,7 @@ func FuzzParseURL(f *testing.F) {
 }
 
 func TestParseURL(t *testing.T) {
-	for _, name := range []string{"PGHOST", "PGPORT", "PGUSER", "PGDATABASE"} {
-		t.Setenv(name, "") // restores it after the test
-		os.Unsetenv(name)
-	}
+	setEnvironment(t, "PGUSER=u", nil) // in a container, the account may have no name
 	for raw, want := range map[string]string{
 		"postgres://u:p@h/d":                 "postgres://h:5432/d",
 		"postgresql://u@h1,h2:5433/d":        "postgres://h1:5432,h2:5433/d",

@@ -139,7 +139,7 @@ func TestURLDecides(t *testing.T) {
 		{"h/d?gssencmode=require", "", "", "cannot enforce"},
 		{"h/d?channel_binding=s3cret", "", "", "must be one of"},
 	} {
-		setEnvironment(t, tt.variables, files)
+		setEnvironment(t, "PGUSER=u "+tt.variables, files) // in a container, the account may have no name
 		place, said := "", ""
 		if b, err := Open("postgres://"+tt.url, backend.Settings{Alert: func(msg string) { said += msg }}); err != nil {
 			said = err.Error()
