@@ -49,7 +49,7 @@ func (o *runOptions) addFlags(c *cobra.Command) {
 	flags.Var(&o.pool, "pool", "take one free member of `LIST`, such as gpu0,gpu1. The command finds it in $DLOCK_SLOT")
 	flags.Var(&o.grace, "grace", "to stop the command, send SIGTERM, and SIGKILL after `D`"+graceLimit)
 	flags.Var(&o.skippedCode, "skipped-exit-code", "with --cron or --once-per: exit with `N` if the command is skipped (default 0)")
-	flags.Var(&o.minHold, "min-hold", "hold the lock for at least `D`, even if the command ends sooner")
+	flags.Var(&o.minHold, "min-hold", "hold the lock for at least `D`, even if the command ends sooner; after a crash, only for the TTL")
 	flags.Var(&o.maxRun, "max-run", "stop the command after `D`")
 	flags.BoolVar(&o.reentrant, "reentrant", false, "if a parent dlock already holds this lock, reuse it")
 	flags.StringVar(&o.onLost, "on-lost", "kill", "`ACTION` if the lock is lost: kill the command, or warn and let it continue (unsafe)")
