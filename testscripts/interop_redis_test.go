@@ -234,8 +234,8 @@ func noSideKeyStays(t *testing.T, client *redis.Client) {
 	found := 0
 	keys := client.Scan(t.Context(), 0, "*", 0).Iterator()
 	for ; keys.Next(t.Context()); found++ {
-		if left, err := client.PTTL(t.Context(), keys.Val()).Result(); left <= 0 {
-			t.Errorf("%s has no end: %v, %v", keys.Val(), left, err)
+		if left, err := client.PTTL(t.Context(), key).Result(); left <= 0 {
+			t.Errorf("%s has no end: %v, %v", key, left, err)
 		}
 	}
 	if err := keys.Err(); err != nil || found == 0 {

@@ -123,8 +123,8 @@ func (b *Backend) scanCluster(ctx context.Context, c *redis.ClusterClient) (name
 // scan searches one server for locks.
 func (b *Backend) scan(ctx context.Context, node redis.Cmdable) (names []string, err error) {
 	keys := node.ScanType(ctx, 0, b.statePattern(), 1000, "hash").Iterator()
-	for keys.Next(ctx) {
-		if name, ok := b.nameOf(keys.Val()); ok {
+	for key := range keys.Vals(ctx) {
+		if name, ok := b.nameOf(key); ok {
 			names = append(names, name)
 		}
 	}
