@@ -219,7 +219,7 @@ BENCH = go test -vet=off -timeout 2h -run '^$$'
 
 speed:
 	./tools/install-deps speed
-	$(BENCH) -bench 'Speed/$(SERVICES)' -benchtime 1x ./testscripts -rounds $(ROUNDS)
+	$(BENCH) -bench 'Speed/$(SERVICES)' -benchtime 1x ./testscripts -rounds $(ROUNDS) -against '$(abspath $(AGAINST))'
 	$(if $(filter redis,$(or $(BACKEND),redis)),cd testscripts/peers && $(BENCH) -bench Uncontended -count 3)
 	$(if $(filter file,$(or $(BACKEND),file)),$(BENCH) -bench Files -benchtime 30x ./testscripts)
 

@@ -19,6 +19,8 @@ import (
 
 var speedRounds = flag.Int("rounds", 7, "hand-overs per figure of BenchmarkSpeed with a delay; three times as many without")
 
+var speedAgainst = flag.String("against", "", "path of another dlock that BenchmarkSpeed measures too")
+
 // distance is the round-trip time from a CI runner to a server.
 const distance = 20 * time.Millisecond
 
@@ -90,6 +92,9 @@ type competitor struct {
 
 func competitors(b *testing.B, service, dlock, url string) []competitor {
 	list := []competitor{{name: "dlock run", wrapper: wrapper{dlock, "run", "-b", url, "x", "--"}}}
+	if *speedAgainst != "" {
+		list = append(list, competitor{name: "other dlock run", wrapper: wrapper{installed(b, *speedAgainst), "run", "-b", url, "y", "--"}})
+	}
 	if service == "file" {
 		list = append(list, competitor{name: "dlock flock", wrapper: append(wrapper{dlock}, flockWrapper(b)...)})
 	}
