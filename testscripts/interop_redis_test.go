@@ -233,7 +233,8 @@ func noSideKeyStays(t *testing.T, client *redis.Client) {
 	t.Helper()
 	found := 0
 	keys := client.Scan(t.Context(), 0, "*", 0).Iterator()
-	for ; keys.Next(t.Context()); found++ {
+	for key := range keys.Vals(t.Context()) {
+		found++
 		if left, err := client.PTTL(t.Context(), key).Result(); left <= 0 {
 			t.Errorf("%s has no end: %v, %v", key, left, err)
 		}
