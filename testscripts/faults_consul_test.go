@@ -177,7 +177,7 @@ func TestConsulReleaseIntoAHole(t *testing.T) {
 	r.Hole()
 	l.write("go")
 	l.wantCode(7)
-	if said := l.said(); !regexp.MustCompile(`could not be released, and expires in [12]\ds: `).MatchString(said) {
+	if said := l.said(); !regexp.MustCompile(`could not be released, and expires in [1-9][\d.]*s: `).MatchString(said) { // the TTL is long over
 		t.Errorf("stderr:\n%s", said)
 	}
 	r.Pass()

@@ -89,13 +89,6 @@ func TestReleaseIntoAHole(t *testing.T) {
 				t.Errorf("stderr:\n%s", said)
 			}
 		},
-		"for a long lease": func(t *testing.T) {
-			l, _ := start(t, "1h")
-			l.wantCode(7)
-			if said := l.said(); !strings.Contains(said, "could not be released, and expires in 59m") && !strings.Contains(said, "in 1h") {
-				t.Errorf("stderr:\n%s", said)
-			}
-		},
 		"for a while": func(t *testing.T) {
 			l, r := start(t, "1m")
 			time.Sleep(3 * time.Second)

@@ -36,7 +36,7 @@ type Options struct {
 	OnError func(error)
 	OnRisk  func(err error, left time.Duration)
 
-	// ForJob makes the release outlast any outage that the lease survives. That can take as long as the TTL.
+	// ForJob gives the release more time if the lease is long; see patience.FinishingJob.
 	ForJob bool
 }
 

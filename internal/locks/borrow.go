@@ -46,9 +46,7 @@ func (a *Attempt) borrow(ctx context.Context) ([]Lock, error) {
 
 // keepUnowned keeps a lock that another dlock has taken.
 func (a *Attempt) keepUnowned(ctx context.Context, hold backend.Hold, mode backend.Mode) ([]Lock, error) {
-	keep := a.plan.Waiting.ProgressOf(a.name()).Keep
-	keep.ForJob = false // such a lock may have a TTL of days, and this run has nothing to release
-	l, err := held.Keep(ctx, hold, keep)
+	l, err := held.Keep(ctx, hold, a.plan.Waiting.ProgressOf(a.name()).Keep)
 	if err != nil {
 		return nil, err
 	}

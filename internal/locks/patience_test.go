@@ -171,11 +171,11 @@ var commandsByRow = map[string][]command{
 		starts(reentrant), starts(reentrant, noWait), starts(reentrant, waitFor(time.Second)),
 		starts(withToken), starts(detached, withFile, noWait),
 	},
-	"end of a job: recording and releasing": {
+	"end of a job or step: recording and releasing": {
 		ends(0), ends(0, withPID), ends(0, minHold), ends(0, reentrant), ends(0, oncePer(time.Second)), ends(1, oncePer(time.Second)),
-	},
-	"end of a step, or of a killed dlock": {
 		ends(0, withToken),
+	},
+	"release after dlock was killed": {
 		sends(func(s scene, token string) error { return s.FreeCrashed(s.Context(), []Taken{{"j", token}})[0] }),
 	},
 	"`renew`, `release`, `inspect --check`": {
@@ -252,7 +252,11 @@ func (o outage) mustSpare(t *testing.T, name string, c command) {
 func TestPatienceBeyondTheTable(t *testing.T) {
 	longTTL := func(_ scene, p *Plan) { p.Requests[0].TTL = 5 * time.Minute }
 	long := outage{length: 4 * time.Minute}
-	long.mustSpare(t, "the end of a job with a long TTL", ends(0, longTTL, oncePer(time.Hour)))
+	outage{length: time.Minute}.mustSpare(t, "the end of a job with a long TTL", ends(0, longTTL, oncePer(time.Second)))
+	outage{length: time.Minute}.mustSpare(t, "the end of a step with a long TTL", ends(0, withToken))
+	if err := (outage{length: 70 * time.Second, silent: true}).meets(t, ends(0, longTTL)); !errors.Is(err, backend.ErrUnavailable) {
+		t.Errorf("the release of a long lease did not give up: %v", err)
+	}
 	long.mustSpare(t, "--reentrant with a long wait", starts(reentrant, waitFor(5*time.Minute)))
 	long.mustSpare(t, "--token-file with a long wait", starts(detached, withFile, waitFor(5*time.Minute)))
 	outage{length: 50 * time.Second}.mustSpare(t, "--reentrant without a limit", starts(reentrant))

@@ -15,9 +15,9 @@ import (
 const (
 	// usual is the outage that a job with the default TTL survives.
 	usual = 15 * time.Second
-	// longestStart is how late a job may start if the user has named no limit. contend.Acquire gives a wait without a
-	// limit the same time.
-	longestStart = time.Minute
+	// longestUnasked is the longest delay of a start or an exit if the user has named no limit. contend.Acquire gives a wait
+	// without a limit the same time.
+	longestUnasked = time.Minute
 
 	// Reading is for inspect and forget. It ignores the configured outage, since a person waits for the answer.
 	Reading = 8 * time.Second
@@ -31,7 +31,7 @@ const (
 // Starting is for the request that takes a lock. It applies however short the wait is. gap is the shortest time between two
 // runs of a periodic job, for which a late start is better than none. Other runs pass 0.
 func Starting(configured, gap time.Duration) time.Duration {
-	return max(configured, min(gap/5, longestStart))
+	return max(configured, min(gap/5, longestUnasked))
 }
 
 // PastWait returns how long a wait may go on after its end, while the service does not work. Otherwise a short --wait would
@@ -50,7 +50,7 @@ func PastWait(req backend.Request, login, left time.Duration) time.Duration {
 // patient as the wait for the lock. req has the outage of Starting, and a wait of 0 has no limit.
 func Looking(req backend.Request, wait time.Duration) time.Duration {
 	if wait == 0 && !req.NoWait {
-		wait = longestStart
+		wait = longestUnasked
 	}
 	return max(Finishing(req.Outage), min(wait, backend.MaxTTL))
 }
@@ -59,12 +59,13 @@ func Looking(req backend.Request, wait time.Duration) time.Duration {
 // also for inspect --check, which must not report an outage that the jobs survive.
 func Finishing(configured time.Duration) time.Duration { return max(configured, usual) }
 
-// FinishingJob is Finishing for a job that has run under this lease. With a long TTL, it would have survived more.
+// FinishingJob is Finishing for a job that has run under this lease. With a long TTL, it would have survived more. A TTL
+// of hours must still not keep the caller of dlock waiting for hours.
 func FinishingJob(configured time.Duration, lease backend.Lease, grace time.Duration) time.Duration {
 	if !lease.Ends() {
 		return Finishing(configured)
 	}
-	return max(Finishing(configured), lease.Paced(configured).Survives(grace))
+	return max(Finishing(configured), min(lease.Paced(configured).Survives(grace), longestUnasked))
 }
 
 // Limit returns the time limit for a request with all its tries. It leaves room for one try after the outage.
