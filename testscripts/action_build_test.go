@@ -4,6 +4,7 @@ package testscripts
 
 import (
 	"os/exec"
+	"path/filepath"
 	"testing"
 )
 
@@ -22,4 +23,13 @@ func TestActionBuildsDlock(t *testing.T) {
 		"$(cat path)/dlock" inspect --quiet built
 		env $(sed s/^/STATE_/ state) "$node" "$source/action/post.js"
 		dlock run --no-wait built -- true`)
+}
+
+// sourceDir returns the top directory of the clone, quoted for the shell.
+func sourceDir(t *testing.T) string {
+	dir, err := filepath.Abs("..")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return "'" + dir + "'"
 }

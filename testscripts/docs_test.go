@@ -158,15 +158,6 @@ func withServices(t *testing.T, dir, text string) string {
 	return text
 }
 
-// sourceDir returns the top directory of the clone, quoted for the shell.
-func sourceDir(t *testing.T) string {
-	dir, err := filepath.Abs("..")
-	if err != nil {
-		t.Fatal(err)
-	}
-	return "'" + dir + "'"
-}
-
 // startNightly starts a run for a page that takes its lock away.
 func startNightly(t *testing.T, dir string) {
 	t.Helper()
