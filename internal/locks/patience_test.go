@@ -159,12 +159,12 @@ func errorOf[T any](_ T, err error) error { return err }
 
 // commandsByRow has the commands for each row of the table in docs/failover.md.
 var commandsByRow = map[string][]command{
-	"start with `--no-wait`":         {starts(noWait), starts(detached, noWait), starts(withPID, noWait)},
-	"start with `--wait 5s`":         {starts(waitFor(5 * time.Second)), starts(detached, waitFor(5*time.Second))},
-	"start with `--wait 5m`":         {starts(waitFor(5 * time.Minute)), starts(detached, waitFor(5*time.Minute))},
-	"start without either flag":      {starts(), starts(detached), starts(withPID)},
-	"start of a job for each minute": {starts(oncePer(time.Minute), noWait), starts(oncePer(time.Minute), waitFor(time.Second))},
-	"start of a job for every 5 minutes or more": {
+	"start with `--no-wait`":               {starts(noWait), starts(detached, noWait), starts(withPID, noWait)},
+	"start with `--wait 5s`":               {starts(waitFor(5 * time.Second)), starts(detached, waitFor(5*time.Second))},
+	"start with `--wait 5m`":               {starts(waitFor(5 * time.Minute)), starts(detached, waitFor(5*time.Minute))},
+	"start without either flag":            {starts(), starts(detached), starts(withPID)},
+	"start of a job that runs each minute": {starts(oncePer(time.Minute), noWait), starts(oncePer(time.Minute), waitFor(time.Second))},
+	"start of a job that runs every 5 minutes or less often": {
 		starts(oncePer(5*time.Minute), noWait), starts(oncePer(24*time.Hour), noWait), starts(oncePer(24*time.Hour), waitFor(time.Second)),
 	},
 	"start with `--reentrant` or a token": {

@@ -62,7 +62,7 @@ func (s *Service) complete(p Plan) Plan {
 		p.Requests[0].Owner.Pool = p.Requests[0].Name
 	}
 	if p.Token != "" {
-		p.Requests[0].NoWait = true
+		p.Requests[0].NoWait = true // a step never waits for its lock, so it gets no wait's patience
 	}
 	p.Waiting.MinHold = p.MinHold > 0
 	progressOf := p.Waiting.ProgressOf
