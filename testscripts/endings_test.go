@@ -3,8 +3,10 @@
 package testscripts
 
 import (
+	"context"
 	"math/rand/v2"
 	"strconv"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -74,22 +76,61 @@ func eachEnding[Server any](t *testing.T, endings map[string]ending, runs int, s
 // cutOff ends the lease of a dlock run that reaches its server through a relay. When next, which reaches the server
 // directly, gets the lock, the command must be dead. What dlock does later must not affect that holder.
 func cutOff(t *testing.T, s stoppable, addr string, url func(addr string) string, next backend.Backend, end ending) {
-	ttl := 4*time.Second + rand.N(3*time.Second)
-	r := relay.New(t, addr)
-	l := startLeased(t, url(r.Addr()), "run", "--ttl", ttl.Round(time.Millisecond).String(), "j", "--", "sh", "-c", tree)
-	l.awaitStart()
-	waiter := backendtest.Wait(t, next, backendtest.Request("j", backendtest.Exclusive))
-	time.Sleep(rand.N(ttl))
-	code := end(l, r, s)
-	l.wantReplaced(waiter.Hold(t), code)
+	// On a busy machine, a server can stall for the whole lease before the test has done anything. That may happen once.
+	for range 2 {
+		ttl := 4*time.Second + rand.N(3*time.Second)
+		r := relay.New(t, addr)
+		l := startLeased(t, url(r.Addr()), "run", "--ttl", ttl.Round(time.Millisecond).String(), "j", "--", "sh", "-c", tree)
+		l.awaitStart()
+		waiter := l.queue(next)
+		time.Sleep(rand.N(ttl))
+		if len(l.alive()) > 0 {
+			code := end(l, r, s)
+			l.wantReplaced(waiter.Hold(t), code)
+			return
+		}
+		l.wantReplaced(waiter.Hold(t), func() int { return 76 })
+		t.Logf("the lease ended too early; stderr:\n%s", l.said())
+	}
+	t.Error("the command was stopped twice without a fault")
+}
+
+// queue lets next ask for the lock j. It returns when next waits, or the command is dead.
+func (l *leased) queue(next backend.Backend) *backendtest.Waiter {
+	l.t.Helper()
+	var waiting atomic.Bool
+	req := backendtest.Request("j", backendtest.Exclusive)
+	req.Waiting = func(backend.Wait) error { waiting.Store(true); return nil }
+	waiter := backendtest.Acquire(l.t, successor{next, l}, req)
+	l.await("a waiter", func() bool { return waiting.Load() || len(l.alive()) == 0 })
+	return waiter
+}
+
+// successor fails the test if the command is alive at the moment when it gets the lock.
+type successor struct {
+	backend.Backend
+	of *leased
+}
+
+func (s successor) Acquire(ctx context.Context, req backend.Request) (backend.Hold, error) {
+	h, err := s.Backend.Acquire(ctx, req)
+	if err == nil {
+		s.of.wantDead()
+	}
+	return h, err
+}
+
+func (l *leased) wantDead() {
+	l.t.Helper()
+	if alive := l.alive(); len(alive) > 0 {
+		l.t.Errorf("%v: somebody else has the lock, and of the command live %v; stderr:\n%s", l.Args, alive, l.said())
+	}
 }
 
 // wantReplaced wants that the command is dead now that h is held, and that h outlives the rest of dlock.
 func (l *leased) wantReplaced(h backend.Hold, code func() int) {
 	l.t.Helper()
-	if alive := l.alive(); len(alive) > 0 {
-		l.t.Errorf("%v: somebody else has the lock, and of the command live %v; stderr:\n%s", l.Args, alive, l.said())
-	}
+	l.wantDead()
 	l.wantCode(code())
 	if _, err := h.Renew(l.t.Context()); err != nil {
 		l.t.Errorf("the next holder: %v", err)
