@@ -213,7 +213,7 @@ func TestProcess1FromScratch(t *testing.T) {
 	defer cancel()
 	c := exec.CommandContext(ctx, "unshare", append(slices.Clone(namespaces), "sh", "-euc",
 		`mount -t proc proc "$1/proc"; mount --rbind /dev "$1/dev"; exec chroot "$1" /usr/bin/dlock run worker -- dlock inspect worker`, "sh", image)...)
-	c.Env = []string{"PATH=" + os.Getenv("PATH") + ":/usr/bin"}
+	c.Env = []string{"PATH=/usr/sbin:/usr/bin:/sbin:/bin"}
 	out, err := c.CombinedOutput()
 	if err != nil || !bytes.Contains(out, []byte("(pid 1)")) {
 		t.Errorf("%v\n%s", err, out)
