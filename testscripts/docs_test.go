@@ -71,6 +71,9 @@ func TestPages(t *testing.T) {
 			}
 			t.Run(fmt.Sprintf("%s %d %s", strings.TrimPrefix(page, "../"), i+1, language), func(t *testing.T) {
 				t.Parallel()
+				if portable && strings.Contains(text, "wait-daemons") {
+					t.Skip("only Linux can wait for daemons")
+				}
 				dir := standIns(t)
 				switch language {
 				case "console":

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/dlock/dlock/cmd"
+	"github.com/dlock/dlock/internal/proc"
 )
 
 // TestCommandLines runs the command lines that worked with each release. With -record, the release runs them.
@@ -24,6 +25,9 @@ func TestCommandLines(t *testing.T) {
 			program = r.program(t)
 		}
 		for _, line := range readLines(t, r.file("commands.txt")) {
+			if !proc.Subreapers && strings.Contains(line, "wait-daemons") {
+				continue // it has always needed Linux
+			}
 			host{t, program, "file://" + t.TempDir()}.shell(functions + line)
 		}
 	}
