@@ -107,7 +107,7 @@ dynamic_user_shares_a_directory() {
 	echo true | program backup
 	from_manual nightly.service.d/user.conf
 	systemctl start nightly
-	dlock run --once-per day nightly -- false
+	dlock run --cron '0 4 * * *' nightly -- false
 	useradd --groups jobs member
 	in_unit -p User=member dlock run nightly -- true
 }
