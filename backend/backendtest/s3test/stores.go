@@ -59,7 +59,15 @@ func (s *Server) ready() bool {
 		return s.send(http.MethodGet, "", "") != 0
 	}
 	s.send(http.MethodPut, bucket, "")
-	return s.send(http.MethodPut, bucket+"/ready", "yes") == http.StatusOK
+	if s.send(http.MethodPut, bucket+"/ready", "yes") != http.StatusOK {
+		return false
+	}
+	if s.kind != "seaweedfs" {
+		return true
+	}
+	// A new SeaweedFS accepts a first write, but delays later ones for 15 seconds, until it has created more volumes.
+	volumes, _ := filepath.Glob(filepath.Join(s.dir, bucket+"_*.dat"))
+	return len(volumes) > 1
 }
 
 // send sends a signed request, and returns the status, or 0 without an answer.
