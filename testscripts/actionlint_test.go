@@ -38,11 +38,11 @@ func TestActionlint(t *testing.T) {
 					t.Errorf("%s: %v\n%s", page, err, out)
 				}
 			}
-			out, _ := lint(strings.ReplaceAll(local, "outputs.token", "outputs.mistyped"))
+			out, _ := lint(strings.ReplaceAll(local, "wait:", "mistyped:"))
 			noticed = noticed || strings.Contains(string(out), "mistyped")
 		}
 	}
 	if !noticed {
-		t.Error("actionlint accepts an output that the action lacks, so it has not read the action")
+		t.Error("actionlint accepts an input that the action lacks, so it has not read the action")
 	}
 }
