@@ -200,8 +200,7 @@ func (g *Guard) read(timeout time.Duration) (data []byte, alive bool) {
 	if g.pid == 0 {
 		return nil, false
 	}
-	fds := []unix.PollFd{{Fd: int32(g.socket), Events: unix.POLLIN}}
-	if poll(fds, timeout); fds[0].Revents == 0 {
+	if !readable(g.socket, timeout) {
 		return nil, true
 	}
 	data = make([]byte, 4096)

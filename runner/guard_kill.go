@@ -48,7 +48,7 @@ func (w *guardProcess) killLate() {
 	if !w.nothingLeft() {
 		return
 	}
-	if w.parentMayStart() {
+	if w.parentMayStart(parentFD) {
 		_ = unix.Kill(w.orders.parent, unix.SIGKILL)
 	}
 	awaitEnd(nil, parentFD, resumeLimit)
@@ -56,15 +56,21 @@ func (w *guardProcess) killLate() {
 
 // parentMayStart reports whether the parent is stopped and has not started the command yet. It
 // may have checked the deadline already, and would start the command when it continues.
-func (w *guardProcess) parentMayStart() bool {
+func (w *guardProcess) parentMayStart(socket int) bool {
 	parent, err := proc.Get(w.orders.parent)
 	if err != nil || !parent.Stopped || w.orders.pid != 0 {
 		return false
 	}
 	list, err := proc.Family(w.orders.parent)
-	return err == nil && !slices.ContainsFunc(list, func(p proc.Process) bool {
+	hasCommand := slices.ContainsFunc(list, func(p proc.Process) bool {
 		return p.PPID == w.orders.parent && p.PID != os.Getpid() && p.Start >= w.orders.since
 	})
+	if err != nil || hasCommand {
+		return false
+	}
+	// The parent may have continued meanwhile, and reaped the command. It sends the PID before that, so the socket must
+	// be checked last. If there are new orders, the guard reads them and decides again.
+	return !readable(socket, 0)
 }
 
 // nothingLeft kills what is left, and reports whether there was nothing. It checks twice, and again after processes have

@@ -121,9 +121,7 @@ func (w *guardProcess) patience() time.Duration {
 // read waits for a message from the parent. It returns false without one, or if the
 // parent has ended.
 func (w *guardProcess) read(timeout time.Duration) bool {
-	fds := []unix.PollFd{{Fd: parentFD, Events: unix.POLLIN}}
-	poll(fds, timeout)
-	if fds[0].Revents == 0 {
+	if !readable(parentFD, timeout) {
 		return false
 	}
 	w.commanded.Store(true) // before the connection is empty again, see passOn

@@ -43,9 +43,8 @@ func isEnding(sig syscall.Signal) bool { return slices.Contains(endingSignals, o
 // youngest first, and give each some seconds to end. Once there is a command, the parent only gets a receipt.
 func (w *guardProcess) passOn(sig syscall.Signal) {
 	parent := os.Getppid()
-	fds := []unix.PollFd{{Fd: parentFD, Events: unix.POLLIN}}
 	// The connection is readable if orders are on their way, and if another process has become the parent.
-	if poll(fds, 0); fds[0].Revents == 0 && !w.commanded.Load() {
+	if !readable(parentFD, 0) && !w.commanded.Load() {
 		_ = unix.Kill(parent, sig)
 		return
 	}

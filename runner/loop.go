@@ -203,6 +203,13 @@ func (l *loop) sleepTime() time.Duration {
 	return min(wait, max(0, next.Sub(boottime.Now())))
 }
 
+// readable reports whether a descriptor has input, or has reached its end, within the time-out.
+func readable(fd int, timeout time.Duration) bool {
+	fds := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}
+	poll(fds, timeout)
+	return fds[0].Revents != 0
+}
+
 // poll waits until one of the descriptors is ready. A negative time-out means no limit.
 func poll(fds []unix.PollFd, timeout time.Duration) {
 	ms := -1
