@@ -204,9 +204,9 @@ func TestOrphansAreReaped(t *testing.T) {
 }
 
 func TestAsPID1(t *testing.T) {
-	integration.NeedsRoot(t)
+	integration.Needs(t, "namespaces")
 	r := newRun(t, "", "sh", "-c", "(setsid sleep 0.1 &); echo $PPID; while grep -qs '^State:.Z' /proc/[0-9]*/status || grep -qsx sleep /proc/[0-9]*/comm; do :; done; exit 6")
-	r.Args = append([]string{"unshare", "--pid", "--fork", "--kill-child", "--mount-proc", r.Path}, r.Args[1:]...)
+	r.Args = append([]string{"unshare", "--user", "--map-root-user", "--pid", "--fork", "--kill-child", "--mount-proc", r.Path}, r.Args[1:]...)
 	r.Path = lookPath(t, "unshare")
 	r.launch()
 	if got := r.finish(); got.Code != 6 {
