@@ -90,6 +90,7 @@ func outputs(t *testing.T, program string) names {
 	h, n := host{t, program, "file://" + t.TempDir()}, names{}
 	h.want(0, "run", "held", "true")
 	h.accepts("run", "--min-hold=1h", "tail", "true")
+	h.accepts("run", "--cron=@yearly", "job", "true")
 	h.want(0, "acquire", "--ttl=1h", "--slots=2", "slots")
 	h.start("held", "--reason=holder").running()
 	h.start("held", "--reason=waiter")
@@ -100,7 +101,7 @@ func outputs(t *testing.T, program string) names {
 		"report":  `dlock run --report 1 c true; ! dlock run --report 2 c -c 'kill -9 $$'; ! dlock run --report 3 -n held true; cat 1 2 3`,
 		"log":     `! dlock run --log-format json -n held true 2>&1`,
 		"held":    `dlock run d printenv DLOCK_HELD`,
-		"inspect": `dlock inspect --json held slots tail`,
+		"inspect": `dlock inspect --json held slots tail job`,
 		"doctor":  `mkdir -m 777 open; dlock doctor --json -b "file://$PWD/open"`,
 		"bench":   `dlock bench --json --duration 0.5 --clients 2 --hold 1ms`,
 	} {

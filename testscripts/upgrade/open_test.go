@@ -82,7 +82,11 @@ func (s service) lasting(l, showed lock) lock {
 
 // useLock does with a restored lock what its users would do next.
 func useLock(h host, l lock, fence uint64) {
-	if l.Name == "once-per" && h.want(0, "run", "--once-per", sampleTTL.String(), l.Name, "echo", "ran") != "" {
+	if l.Name == "cron" && !strings.Contains(h.want(0, "inspect", "--json", l.Name), sampleCron) {
+		h.t.Error("the job has lost its schedule")
+	}
+	isJob := l.Name == "once-per" || l.Name == "cron"
+	if isJob && h.want(0, "run", "--once-per", sampleTTL.String(), l.Name, "echo", "ran") != "" {
 		h.t.Error("the job ran twice in its period")
 	}
 	if l.State == "held" {

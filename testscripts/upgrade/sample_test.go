@@ -36,7 +36,8 @@ type entry struct {
 }
 
 const (
-	sampleTTL = 10 * time.Minute
+	sampleTTL  = 10 * time.Minute
+	sampleCron = "30 2 * * 1-5"
 
 	// sampleBoot replaces the boot ID in samples, so that their processes always belong to another machine.
 	sampleBoot = "00000000-0000-4000-8000-00000000b007"
@@ -60,6 +61,9 @@ func recordSample(t *testing.T, s service, r release, path string) {
 		if old.accepts("run", "--"+flag, sampleTTL.String(), reason, flag, "true") {
 			names = append(names, flag)
 		}
+	}
+	if old.accepts("run", "--cron", sampleCron, "cron", "echo", "ran") {
+		names = append(names, "cron")
 	}
 	for mode, flag := range modes {
 		if old.accepts("acquire", ttl, reason, flag, "detached/"+mode) {
