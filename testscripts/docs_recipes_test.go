@@ -17,11 +17,13 @@ func TestRecipesWithoutTheirLock(t *testing.T) {
 	takesLock := regexp.MustCompile(`dlock (run|acquire) `)
 	hasStep := regexp.MustCompile(`(?m)(^|-- |/)(sync-files|sync\.sh|backup|build|send-report|deploy|migrate|report|restore)(\.sh)?( |$)`)
 	otherPlace := regexp.MustCompile(`://|--path|--namespace`)
+	alarm := regexp.MustCompile(`(?m)^dlock inspect --check --notify .*`) // its URL is not that of a lock service
 	recipes := map[string]string{}
 	for _, page := range pages(t) {
 		for i, block := range fenced.FindAllStringSubmatch(read(t, page), -1) {
 			if language := block[1]; language != "yaml" { // CI services stop after a failed step
 				text := withoutElsewhere(strings.Join(commandLines(language, block[2]), "\n"))
+				text = alarm.ReplaceAllString(text, "")
 				if takesLock.MatchString(text) && hasStep.MatchString(text) && !otherPlace.MatchString(text) {
 					recipes[fmt.Sprint(filepath.Base(page), "-", i+1)] = text
 				}

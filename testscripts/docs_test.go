@@ -4,12 +4,15 @@ import (
 	"encoding/json"
 	"fmt"
 	"io/fs"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/dlock/dlock/backend/backendtest/consultest"
@@ -117,7 +120,7 @@ lines:
 }
 
 // otherPrograms matches the programs that pages run and that a system may lack.
-var otherPrograms = regexp.MustCompile(`\b(redis-server|redis-cli|python3)\b`)
+var otherPrograms = regexp.MustCompile(`\b(redis-server|redis-cli|python3|curl)\b`)
 
 // copyProgram puts dlock where make build would.
 const copyProgram = `cp "$(command -v dlock)" dlock`
@@ -144,6 +147,8 @@ func withServices(t *testing.T, dir, text string) string {
 		{"sudo mkdir -p /etc/dlock", func() string { return "unset DLOCK_BACKEND; export DLOCK_BACKEND_FILE=etc/backend; mkdir -p etc" }},
 		{"sudo tee /etc/dlock/backend", func() string { return "tee etc/backend" }},
 		{"7379", func() string { return strconv.Itoa(daemon.FreePort(t)) }},
+		{"https://ntfy.example", func() string { return startReceiver(t) }},
+		{"/srv/backup", func() string { return dir }},
 		{"/srv/locks", func() string { return dir }},
 		{"/tmp/dlock-bench", func() string { return dir }},
 		{"/var/lock", func() string { return dir }},
@@ -159,6 +164,23 @@ func withServices(t *testing.T, dir, text string) string {
 		t.Fatalf("no test server replaces %s", url)
 	}
 	return text
+}
+
+// startReceiver returns the URL of a web server that expects a message before the test ends.
+func startReceiver(t *testing.T) string {
+	var received atomic.Bool
+	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		if r.ContentLength != 0 {
+			received.Store(true)
+		}
+	}))
+	t.Cleanup(func() {
+		server.Close()
+		if !received.Load() {
+			t.Error("the receiver got no message")
+		}
+	})
+	return server.URL
 }
 
 // startNightly starts a run for a page that takes its lock away.
