@@ -1,13 +1,26 @@
+// With containermaxprocs, the Go runtime keeps files open. The lock of dlock flock is then not on descriptor 3, where scripts expect it.
+//go:debug containermaxprocs=0
+
 // Dlock runs a command under a named lock, so that cron jobs, scripts and CI jobs never run twice at once:
 //
 //	dlock run nightly-backup -- ./backup.sh
 //
 // The lock is a local file, or lives in a service such as Redis or PostgreSQL. dlock stops the command before anyone else
-// can get the lock. docs/development/architecture.md shows where things are.
-
-// Otherwise the Go runtime keeps files open, and the lock of dlock flock is not on descriptor 3, as scripts expect.
-//go:debug containermaxprocs=0
-
+// can get the lock.
+//
+// # Locks in a Go program
+//
+// Import [github.com/dlock/dlock/lock]. It takes the same locks as the command, renews them, and ends a context when
+// one is lost. Its types for services and modes come from [github.com/dlock/dlock/backend].
+//
+// The other packages are the parts of dlock, and most programs need none of them:
+//
+//   - backend is the contract of a lock service. The packages below it implement and test that contract.
+//   - renew keeps one lease alive.
+//   - runner runs one command, and stops it before a deadline.
+//   - cmd is the command line, and bench has the workloads of dlock bench.
+//
+// docs/development/architecture.md shows how they fit together.
 package main
 
 //go:generate go run ./tools/generate
