@@ -9,6 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/dlock/dlock/cmd/internal/ui"
 )
 
 // flagGroups sorts the flags in help texts, the common ones first. The help leaves out a flag that is not listed.
@@ -26,8 +28,32 @@ var flagGroups = []struct{ title, flags string }{
 	{"Advanced", "aligned period-offset min-hold reentrant namespace report-fd on-lost now fcntl start length"},
 }
 
-// everydayFlags is the annotation that lists the flags for -h. Without it, -h is the same as --help.
-const everydayFlags = "everyday flags"
+// shortHelp is the annotation with the text for -h. Without it, -h is the same as --help.
+const shortHelp = "short help"
+
+// runShortHelp fits a terminal of 24 lines, together with the prompts before and after it.
+const runShortHelp = `Usage: dlock run [flags] NAME [--] COMMAND [ARG…]
+Run COMMAND under the lock NAME, and stop it if the lock is lost.
+
+Examples:
+  dlock run nightly -- ./backup.sh          wait for the lock, then run
+  dlock run -n nightly -- ./backup.sh       skip this run if the lock is busy
+  dlock run --cron '0 2 * * *' nightly -c 'dump > db.sql'     in each crontab
+
+Everyday flags:
+  -n, --no-wait        fail at once if the lock is busy
+  -w, --wait D         wait up to D for the lock, such as 30s or 5m
+      --max-run D      stop the command after D
+      --cron EXPR      run on only one host at each time of the schedule EXPR
+      --retry-failed   with --cron: run again if that time's run has failed
+  -s, --shared         share the lock with other --shared holders
+      --slots N        allow N holders at once
+      --also NAME      take the lock NAME as well
+  -b, --backend URL    use a lock service, such as redis://HOST
+  -q, --quiet          print errors only, and nothing if the lock is busy
+
+All flags and the exit codes: dlock run --help, or man dlock-run
+`
 
 // helpWidth is the width of a terminal, in columns.
 const helpWidth = 80
@@ -36,21 +62,12 @@ const helpWidth = 80
 func helpFunc(args []string) func(*cobra.Command, []string) {
 	return func(c *cobra.Command, _ []string) {
 		short := c.Flags().Changed("help") && !slices.Contains(args, "--help")
-		if short && c.Annotations[everydayFlags] != "" {
-			printShortHelp(c.OutOrStdout(), c)
+		if short && c.Annotations[shortHelp] != "" {
+			fmt.Fprint(c.OutOrStdout(), c.Annotations[shortHelp])
 		} else {
 			printHelp(c.OutOrStdout(), c)
 		}
 	}
-}
-
-// printShortHelp prints one screen: examples, the first form and paragraph, and the everyday flags.
-func printShortHelp(out io.Writer, c *cobra.Command) {
-	form, _, _ := strings.Cut(c.UseLine(), "\n")
-	about, _, _ := strings.Cut(c.Long, "\n\n")
-	fmt.Fprintf(out, "Examples:\n%s\n\nUsage:\n  %s\n\n%s\n", c.Example, form, about)
-	printGroup(out, c, "Everyday flags", c.Annotations[everydayFlags])
-	fmt.Fprintf(out, "\nAll flags and the exit codes: %s --help\n%s\n", c.CommandPath(), manualLine(c))
 }
 
 // printHelp prints examples, usage, description, all flags and exit codes.
@@ -61,12 +78,7 @@ func printHelp(out io.Writer, c *cobra.Command) {
 	}
 	fmt.Fprintf(out, "Usage:\n  %s\n\n%s\n", c.UseLine(), cmp.Or(strings.TrimSpace(about), c.Short+"."))
 	if c.HasAvailableSubCommands() {
-		fmt.Fprint(out, "\nCommands:\n")
-		for _, sub := range c.Commands() {
-			if sub.IsAvailableCommand() {
-				fmt.Fprintf(out, "  %-10s  %s\n", sub.Name(), sub.Short)
-			}
-		}
+		fmt.Fprintf(out, "\n%s", commandList(c))
 	}
 	for _, g := range flagGroups {
 		printGroup(out, c, g.title, g.flags)
@@ -75,6 +87,26 @@ func printHelp(out io.Writer, c *cobra.Command) {
 		fmt.Fprintf(out, "\nExit codes:\n%s\n", exitCodes)
 	}
 	fmt.Fprintf(out, "\n%s\n", manualLine(c))
+}
+
+// commandList says what each subcommand of c does.
+func commandList(c *cobra.Command) string {
+	var list strings.Builder
+	list.WriteString("Commands:\n")
+	for _, sub := range c.Commands() {
+		if sub.IsAvailableCommand() {
+			fmt.Fprintf(&list, "  %-10s  %s\n", sub.Name(), sub.Short)
+		}
+	}
+	return list.String()
+}
+
+// missingSubcommand lists the subcommands, and returns the usage error for a command line without one.
+func missingSubcommand(u *ui.Printer, root *cobra.Command) error {
+	if !u.Quiet && !u.JSON {
+		fmt.Fprintln(u.Out, commandList(root))
+	}
+	return &exitError{code: exitUsage, msg: "missing subcommand", hint: "try dlock run NAME -- COMMAND, or see dlock --help"}
 }
 
 // manualLine says where to read more about c.

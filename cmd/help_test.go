@@ -39,13 +39,26 @@ func TestEveryFlagHasOneGroup(t *testing.T) {
 func TestShortHelpOfRunFitsOneScreen(t *testing.T) {
 	for _, args := range [][]string{{"run", "-h"}, {"exec", "-nh"}, {"-q", "run", "-h"}} {
 		help := helpOf(t, args...)
-		if lines := strings.Count(help, "\n"); lines > 40 {
+		if lines := strings.Count(help, "\n"); lines > 22 {
 			t.Errorf("dlock %v: %d lines:\n%s", args, lines, help)
 		}
 		for _, want := range []string{"dlock run --cron '", "--no-wait", "--max-run D", "--cron EXPR", "dlock run --help", "man dlock-run"} {
 			if !strings.Contains(help, want) {
 				t.Errorf("dlock %v lacks %q", args, want)
 			}
+		}
+	}
+}
+
+func TestShortHelpSpellsFlagsAsTheFullHelpDoes(t *testing.T) {
+	full := helpOf(t, "run", "--help")
+	flags := regexp.MustCompile(`(?m)^  (-\w, | {4})--\S+( [A-Z]+)?  `).FindAllString(helpOf(t, "run", "-h"), -1)
+	if len(flags) == 0 {
+		t.Fatal("dlock run -h lists no flag")
+	}
+	for _, flag := range flags {
+		if !strings.Contains(full, flag) {
+			t.Errorf("dlock run --help lacks %q", flag)
 		}
 	}
 }

@@ -84,8 +84,9 @@ const rootExamples = `  dlock run nightly -- ./backup.sh       wait for the lock
 ` + cronExample
 
 const cronExample = `  In the crontab of each host: one run per weekday, and mail if it goes wrong.
-  0 2 * * 1-5  dlock run --cron '0 2 * * 1-5' nightly -- /opt/backup.sh
-  15 * * * *   dlock inspect --check`
+  DLOCK_BACKEND_FILE=/etc/dlock/backend
+  0 2 * * 1-5  dlock run --cron '0 2 * * 1-5' nightly -c '/opt/dump > db.sql'
+  */5 * * * *  dlock inspect --check --notify 'mail -s dlock root'`
 
 const rootLong = `dlock runs a command under a named lock. If the lock is lost, dlock stops the
 command before anyone else can get the lock.
@@ -115,7 +116,7 @@ func newRootCmd(a *app, args ...string) *cobra.Command {
 				_, err := fmt.Fprintln(a.stdout, "dlock", version())
 				return err
 			}
-			return &exitError{code: exitUsage, msg: "missing subcommand", hint: "to run a command under a lock: dlock run NAME -- COMMAND"}
+			return missingSubcommand(a.ui, c)
 		},
 	}
 	root.SetOut(a.stdout)

@@ -41,7 +41,7 @@ func newRunCmd(a *app, runF func(*runOptions) error) *cobra.Command {
 		Long:    runLong,
 		Example: runExamples,
 
-		Annotations: map[string]string{everydayFlags: "no-wait wait max-run cron retry-failed shared slots also backend quiet"},
+		Annotations: map[string]string{shortHelp: runShortHelp},
 		RunE: func(c *cobra.Command, args []string) error {
 			err := o.parse(c.Flags(), args)
 			if err == nil && runF != nil {

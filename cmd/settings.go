@@ -21,8 +21,8 @@ type settings struct {
 func addSettingFlags(flags flagSet) {
 	flags.StringP("backend", "b", "", "`URL` of the lock service: file:///DIR, redis://HOST, … (default: local files; $DLOCK_BACKEND)")
 	flags.String("backend-file", "", "read that URL from `FILE` ($DLOCK_BACKEND_FILE)")
-	flags.String("namespace", "", "put `PREFIX` before all lock names ($DLOCK_NAMESPACE). The default is dlock. "+
-		"Files, Kubernetes and URLs that contain a prefix have no default")
+	flags.String("namespace", "", "put `PREFIX` before all lock names ($DLOCK_NAMESPACE). If you leave it out, dlock uses \"dlock\", "+
+		"except on files, on Kubernetes, and if the URL has a prefix")
 	flags.BoolP("quiet", "q", false, "print errors only, and nothing if the lock is busy ($DLOCK_QUIET)")
 	flags.BoolP("verbose", "v", false, "report progress, even without a terminal")
 	flags.String("log-format", "text", "`FORMAT` of messages: text or json ($DLOCK_LOG_FORMAT)")

@@ -5,6 +5,7 @@ import (
 	"embed"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -46,7 +47,25 @@ func page(c *cobra.Command) ([]byte, error) {
 	var b bytes.Buffer
 	err := doc.GenMan(c, &doc.GenManHeader{Date: &time.Time{}, Source: "dlock", Manual: "dlock manual"}, &b)
 	page := strings.NewReplacer(`"Jan 0001"`, `""`, "…", "...", "[=false]", "").Replace(b.String())
-	return option.ReplaceAll([]byte(page+manual), []byte(".TP\n$1\n")), err
+	return option.ReplaceAll([]byte(sortSections(page)+manual), []byte(".TP\n$1\n")), err
+}
+
+// firstSections are those that most readers look for. cobra would put options and examples after all others.
+var firstSections = []string{"NAME", "SYNOPSIS", "DESCRIPTION", "COMMANDS", "EXAMPLE", "OPTIONS", "OPTIONS INHERITED FROM PARENT COMMANDS"}
+
+// sortSections moves firstSections to the top of a page. The others keep their order.
+func sortSections(page string) string {
+	const heading = "\n.SH "
+	rank := func(section string) int {
+		title, _, _ := strings.Cut(section, "\n")
+		if i := slices.Index(firstSections, title); i >= 0 {
+			return i
+		}
+		return len(firstSections)
+	}
+	parts := strings.Split(page, heading)
+	slices.SortStableFunc(parts[1:], func(a, b string) int { return rank(a) - rank(b) })
+	return strings.Join(parts, heading)
 }
 
 // flagNotes returns the paragraphs on the rare flags of c, which its help leaves out.

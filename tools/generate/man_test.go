@@ -18,6 +18,20 @@ func TestEveryPagePointsToTheManual(t *testing.T) {
 	}
 }
 
+func TestExamplesAndOptionsComeBeforeNotes(t *testing.T) {
+	all, err := files()
+	if err != nil {
+		t.Fatal(err)
+	}
+	rest := string(all["man/dlock-run.1"])
+	for _, title := range []string{"NAME", "DESCRIPTION", "EXAMPLE", "OPTIONS", "NOTES ON FLAGS", "EXIT STATUS", "SEE ALSO"} {
+		var found bool
+		if _, rest, found = strings.Cut(rest, "\n.SH "+title+"\n"); !found {
+			t.Fatalf("the section %s is missing, or comes too early", title)
+		}
+	}
+}
+
 func TestPagesExplainCommandsCronAndRareFlags(t *testing.T) {
 	all, err := files()
 	if err != nil {
