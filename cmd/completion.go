@@ -22,7 +22,9 @@ const completionLong = `Print the completion script of a shell.
   bash:        dlock completion bash > /etc/bash_completion.d/dlock
   zsh:         dlock completion zsh > "${fpath[1]}/_dlock"
   fish:        dlock completion fish > ~/.config/fish/completions/dlock.fish
-  PowerShell:  dlock completion powershell | Out-String | Invoke-Expression`
+  PowerShell:  dlock completion powershell | Out-String | Invoke-Expression
+
+bash also needs the package bash-completion.`
 
 func newCompletionCmd(a *app) *cobra.Command {
 	shells := []string{"bash", "zsh", "fish", "powershell"}

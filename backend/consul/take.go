@@ -58,8 +58,8 @@ func (a *acquisition) take(ctx context.Context, c change, in info) (result, erro
 	return r, err
 }
 
-// taken returns the lock after the transaction that took it. The answer is r, and the state before
-// it is v.
+// taken returns the hold after a transaction has taken the lock. It updates v, which was read before
+// that transaction, with the transaction's result r.
 func (a *acquisition) taken(ctx context.Context, v *view, in info, r result) (*hold, error) {
 	id := a.id()
 	v.lock = r.last(a.keys.lock())

@@ -60,8 +60,8 @@ type take struct {
 	Fence     uint64 `json:"fence"`      // the largest one that the client has seen
 	Restores  bool   `json:"restores"`   // a majority has just renewed this lease
 	Waits     bool   `json:"waits"`      // store a witness if the lock is busy
-	Witness   int64  `json:"witness"`    // the last attempt that did so
-	LostLease int64  `json:"lost_lease"` // to honour if the server has lost that witness
+	Witness   int64  `json:"witness"`    // the last attempt that stored a witness
+	LostLease int64  `json:"lost_lease"` // for how many ms the server keeps the lock busy if it has lost that witness
 }
 
 // vote is the answer of one server to a take.

@@ -22,7 +22,7 @@ type Report struct {
 	Path      bool  // the lock is that of flock(1) on a file, of which nothing is stored
 }
 
-// Inspector is locks.Service.Inspect or locks.Service.Glance.
+// Inspector is locks.Service.Inspect or locks.Service.InspectPatiently.
 type Inspector func(ctx context.Context, names ...string) ([]backend.Status, error)
 
 // Look asks the service for the named locks, or for all. It adds the problems that only this host can see.
