@@ -59,63 +59,30 @@ func Jobs(s backend.Status) ([]Health, error) {
 }
 
 func (rec record) jobs(s backend.Status) (jobs []Health) {
-	for _, length := range rec.periods() {
-		job := rec.health(length, s)
-		job.Outdated = rec.hasNewPeriod(length)
-		jobs = append(jobs, job)
+	for _, j := range rec.group() {
+		jobs = append(jobs, j.health(s))
 	}
 	slices.SortStableFunc(jobs, func(a, b Health) int { return cmp.Compare(a.In, b.In) })
 	return jobs
 }
 
-// periods returns the length of the period of each job that has started or has tried to.
-func (rec record) periods() (lengths []time.Duration) {
-	add := func(length time.Duration) {
-		if length > 0 && !slices.Contains(lengths, length) {
-			lengths = append(lengths, length)
-		}
-	}
-	for _, s := range rec.Starts {
-		add(s.Length)
-	}
-	for _, e := range rec.History {
-		if e.wasDue() {
-			add(lengthOf(e.Period))
-		}
-	}
-	return lengths
-}
-
-func (rec record) startsOf(length time.Duration) []start {
-	return slices.DeleteFunc(slices.Clone(rec.Starts), func(s start) bool { return s.Length != length })
-}
-
-// hasNewPeriod reports whether a job's command has since started with another period, or any command with --cron.
-func (rec record) hasNewPeriod(length time.Duration) bool {
-	i := slices.IndexFunc(rec.Starts, func(s start) bool { return s.Length == length })
-	return i > 0 && slices.ContainsFunc(rec.Starts[:i], func(s start) bool {
-		return s.Cron != "" || (!s.untracked() && s.Command == rec.Starts[i].Command)
-	})
-}
-
-func (rec record) health(length time.Duration, lock backend.Status) Health {
-	now, next := lock.Period.Now, rec.expected(length)
-	h := Health{Cron: next.cron, Due: next.due, Overdue: rec.overdue(length, now)}
-	h.addEvents(rec.events(length, lock))
-	if mayRunUntracked(lock, length, next) {
+func (j storedJob) health(lock backend.Status) Health {
+	now, next := lock.Period.Now, j.expected()
+	h := Health{Period: j.period, Cron: next.cron, Due: next.due, Overdue: j.overdue(now), Outdated: j.outdated}
+	h.addEvents(j.events(lock))
+	if mayRunUntracked(lock, j.length, next) {
 		h.Overdue, h.Gap = false, nil
 	}
 	h.Missed = h.Overdue || h.Gap != nil
-	unanswered := rec.unanswered(length)
-	if starts := rec.startsOf(length); len(starts) > 0 {
-		h.addStarts(starts, lock)
+	unanswered := j.unanswered()
+	if len(j.starts) > 0 {
+		h.addStarts(j.starts, lock)
 	} else {
-		h.Period = unanswered[0].Period
 		h.Due = cmp.Or(h.Due, unanswered[0].At.time())
 	}
 	h.In = h.Due.Sub(now)
 	lastFailed := h.Last != nil && !h.Last.Succeeded() && !h.Running
-	if lastFailed && slices.Contains(rec.Retry, h.Period) {
+	if lastFailed && j.retries {
 		h.RetryOnly = h.In > 0
 		h.In = -h.Last.Ago
 	}
@@ -144,7 +111,6 @@ func (h *Health) addEvents(events []Event) {
 }
 
 func (h *Health) addStarts(starts []start, lock backend.Status) {
-	h.Period = starts[0].Period
 	h.Last = new(starts[0].run(lock.Period.Now))
 	h.Running = starts[0].running(lock)
 	if h.Running {
@@ -155,13 +121,13 @@ func (h *Health) addStarts(starts []start, lock backend.Status) {
 	}
 }
 
-func (rec record) events(length time.Duration, lock backend.Status) (events []Event) {
+func (j storedJob) events(lock backend.Status) (events []Event) {
 	now := lock.Period.Now
-	for i, s := range rec.startsOf(length) {
+	for i, s := range j.starts {
 		events = append(events, Event{LastRun: s.run(now), Running: i == 0 && s.running(lock)})
 	}
-	for _, e := range rec.History {
-		if lengthOf(e.Period) != length || !slices.Contains([]EventKind{Ran, Refused, Missed, Unstarted}, e.Kind) {
+	for _, e := range j.history {
+		if !slices.Contains([]EventKind{Ran, Refused, Missed, Unstarted}, e.Kind) {
 			continue
 		}
 		shown := Event{LastRun: e.run(now), Kind: e.Kind, EndedAgo: now.Sub(e.ended().time())}

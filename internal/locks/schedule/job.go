@@ -132,7 +132,7 @@ func (j *Job) LockHasJob(ctx context.Context) bool {
 	}
 	found := false
 	err := j.update(ctx, j.limit, func(rec *record, _ request) error {
-		found = len(rec.periods()) > 0
+		found = len(rec.group()) > 0
 		return nil
 	})
 	return found || err != nil

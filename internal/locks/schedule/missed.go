@@ -16,40 +16,36 @@ type expectation struct {
 	due, missed time.Time
 }
 
-func (rec record) expected(length time.Duration) expectation {
-	a, starts := rec.Awaited, rec.startsOf(length)
+func (j storedJob) expected() expectation {
+	a := j.awaited
 	first := expectation{a.Cron, a.Due, a.Asked.Add(a.Late)} // a first start is never late
-	if len(starts) == 0 {
-		if a.Length != length {
-			return expectation{}
-		}
+	if len(j.starts) == 0 {
 		return first
 	}
-	s := starts[0]
-	if a.Length == length && a.Asked.After(s.Started) && first.missed.Before(s.missedAt()) {
+	s := j.starts[0]
+	if a.Asked.After(s.Started) && first.missed.Before(s.missedAt()) {
 		return first
 	}
 	return expectation{s.Cron, s.due(), s.missedAt()}
 }
 
-// overdue reports whether the job with this length of period is missed, and has not started since.
-func (rec record) overdue(length time.Duration, now time.Time) bool {
-	next := rec.expected(length)
+// overdue reports whether the job is missed, and has not started since.
+func (j storedJob) overdue(now time.Time) bool {
+	next := j.expected()
 	if !next.missed.IsZero() && !now.Before(next.missed) {
 		return true
 	}
-	return next.cron == "" && slices.ContainsFunc(rec.unanswered(length), func(e event) bool {
+	return next.cron == "" && slices.ContainsFunc(j.unanswered(), func(e event) bool {
 		isRetry := next.due.Equal(e.Until.time())
 		return !isRetry && !now.Before(e.Until.time())
 	})
 }
 
 // unanswered returns the starts that were due and did not run, since the job's newest run. The newest is the first.
-func (rec record) unanswered(length time.Duration) (events []event) {
-	starts := rec.startsOf(length)
-	for _, e := range rec.History {
-		afterLastRun := len(starts) == 0 || starts[0].Started.Before(e.At.time())
-		if e.wasDue() && lengthOf(e.Period) == length && afterLastRun {
+func (j storedJob) unanswered() (events []event) {
+	for _, e := range j.history {
+		afterLastRun := len(j.starts) == 0 || j.starts[0].Started.Before(e.At.time())
+		if e.wasDue() && afterLastRun {
 			events = append(events, e)
 		}
 	}
@@ -81,21 +77,9 @@ func (s start) missedAt() time.Time {
 	return s.To.Add(next + summerTime(s.Length))
 }
 
-// previous returns the start from which a gap before r counts. r is not among the starts yet.
-func (rec record) previous(r request) (start, bool) {
-	for _, s := range rec.Starts {
-		sameName := r.Cron != "" && !s.untracked()
-		hadCron := s.Cron != "" && r.ofSameJob(s)
-		if s.Length == r.Length || sameName || hadCron {
-			return s, true
-		}
-	}
-	return start{}, false
-}
-
 // noteGap stores that r ends a gap after an earlier start, if it does.
 func (rec *record) noteGap(earlier start, r request) {
-	next := rec.expected(earlier.Length)
+	next := rec.labelled(earlier.label()).expected()
 	gap := event{Kind: Missed, Period: r.Period, At: millisOf(next.due), Until: millisOf(r.Started), Scheduled: next.cron != ""}
 	missed := r.Started.After(next.missed)
 	if next.cron == "" {

@@ -101,16 +101,6 @@ func (n *notes) add(e event) {
 	slices.SortStableFunc(n.History, func(a, b event) int { return cmp.Compare(b.At, a.At) })
 }
 
-// newest returns the newest matching event of the job with this length of period.
-func (n notes) newest(length time.Duration, matches func(event) bool) (event, bool) {
-	for _, e := range n.History {
-		if matches(e) && lengthOf(e.Period) == length {
-			return e, true
-		}
-	}
-	return event{}, false
-}
-
 // expire drops the events that are as old as a forgotten start, and those from before a clock was set back.
 func (n *notes) expire(now time.Time) {
 	n.History = slices.DeleteFunc(n.History, func(e event) bool {
@@ -135,12 +125,12 @@ func (rec *record) begin(r request, starts []start) (sharesName bool) {
 		rec.History[i].At = min(e.At, millisOf(r.Started))
 	}
 	rec.Retry = slices.DeleteFunc(rec.Retry, func(period string) bool {
-		return lengthOf(period) == r.Length || len(rec.startsOf(lengthOf(period))) == 0
+		return lengthOf(period) == r.Length || !rec.hasStarts(labelOf(period))
 	})
 	if r.retryFailed {
 		rec.Retry = append(rec.Retry, r.Period)
 	}
-	return found && r.Cron != "" && r.ofOtherJob(earlier)
+	return found && r.relationTo(earlier) == replacedJob
 }
 
 // within returns the notes that add at most size bytes to a record. The oldest events give way first.

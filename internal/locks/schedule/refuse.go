@@ -42,7 +42,7 @@ func (j *Job) Refuse(ctx context.Context, holders []backend.Holder) (Refusal, er
 				refusal, err = rec.refuse(r, running)
 			}
 			if final && err == nil && refusal == (Refusal{}) {
-				refusal.Warn = rec.noteRefusal(rec.filed(r), id)
+				refusal.Warn = rec.noteRefusal(r, id)
 			}
 			return err
 		})
@@ -65,13 +65,12 @@ func (j *Job) Refuse(ctx context.Context, holders []backend.Holder) (Refusal, er
 // runningStart returns the newest start of a job with --cron, if its run has kept r from the lock. The holders do not always
 // tell: they may be those of --also, or may have been replaced.
 func (j *Job) runningStart(ctx context.Context, rec record, r request, holders []backend.Holder) (*start, error) {
-	i := slices.IndexFunc(rec.Starts, r.ofSameJob)
-	if r.Cron == "" || i < 0 {
+	s := rec.lastStartOf(r)
+	if s == nil {
 		return nil, nil
 	}
-	s := rec.Starts[i]
 	if slices.ContainsFunc(holders, s.isRunOf) {
-		return &s, nil
+		return s, nil
 	}
 	if s.Result != nil {
 		return nil, nil
@@ -83,7 +82,7 @@ func (j *Job) runningStart(ctx context.Context, rec record, r request, holders [
 		return nil, err
 	}
 	if slices.ContainsFunc(locks, func(l backend.Status) bool { return l.Period != nil && s.running(l) }) {
-		return &s, nil
+		return s, nil
 	}
 	_, later, err := place{j.store, j.name}.load(ctx)
 	if err == nil && !slices.ContainsFunc(later.Starts, func(l start) bool { return l.Token == s.Token && l.Result == nil }) {
@@ -114,13 +113,12 @@ func (rec *record) refuse(r request, running *start) (Refusal, error) {
 	if running == nil || r.contains(running.Asked) {
 		return Refusal{}, nil
 	}
-	r = rec.filed(r)
-	rec.await(r)
-	if rec.overdue(r.Length, r.Started) {
+	job := rec.await(r)
+	if job.overdue(r.Started) {
 		return Refusal{}, nil
 	}
 	e := rec.notRun(r, Refused)
-	if _, noted := rec.newest(r.Length, e.ofSamePeriod); !noted {
+	if _, noted := job.newest(e.ofSamePeriod); !noted {
 		rec.add(e)
 	}
 	return Refusal{Overrun: true}, nil
@@ -147,7 +145,7 @@ func (r request) runOfPeriod(starts []start) (*start, error) {
 
 // notRun returns the event of a start that was due. It is newer than the stored starts, even if the service's clock is coarse.
 func (rec record) notRun(r request, kind EventKind) event {
-	e := event{Kind: kind, Period: r.Period, At: millisOf(r.Started), Host: briefHost(r.Host), Until: millisOf(r.due())}
+	e := event{Kind: kind, Period: rec.jobOf(r).period, At: millisOf(r.Started), Host: briefHost(r.Host), Until: millisOf(r.due())}
 	for _, s := range rec.Starts {
 		if s.Started.Sub(r.Started) < clockNoise {
 			e.At = max(e.At, millisOf(s.Started)+1)
@@ -172,8 +170,7 @@ func (rec *record) noteRefusal(r request, id string) (warn bool) {
 	e := rec.notRun(r, Refused)
 	e.ID = id
 	rec.expire(r.Started)
-	rec.await(r)
-	last, found := rec.newest(r.Length, func(e event) bool { return e.Kind == Refused && e.ID != "" })
+	last, found := rec.await(r).newest(func(e event) bool { return e.Kind == Refused && e.ID != "" })
 	if found && asked.Before(last.Until.time()) {
 		return last.ID == e.ID && last.Warned == 0 // the answer to an earlier try was lost
 	}

@@ -10,7 +10,6 @@ import (
 func (j *Job) Unstarted(ctx context.Context, exitCode int) error {
 	return j.update(ctx, minorLimit, func(rec *record, r request) error {
 		usedBy, _ := r.runOfPeriod(rec.Starts) // with a wrong clock, the period counts as having no run
-		r = rec.filed(r)
 		e := rec.notRun(r, Unstarted)
 		e.ExitCode = exitCode
 		rec.expire(r.Started)
