@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/cmd/internal/show/status"
+	"github.com/dlock/dlock/cmd/internal/ui"
 	"github.com/dlock/dlock/internal/locks/schedule"
 	"github.com/dlock/dlock/internal/text"
 )
@@ -63,11 +64,28 @@ func (o *runOptions) useCronDefaults(flags flagSet) {
 	}
 }
 
+// SharesName warns of two crontab lines under one name.
+func (r *runEvents) SharesName(name string, c schedule.Conflict) { warnSharedName(r.ui, name, c) }
+
+func warnSharedName(u *ui.Printer, name string, c schedule.Conflict) {
+	switch c {
+	case schedule.SecondJob:
+		u.Warn(name, "the last start had another schedule and another command. A second job needs its own name, and --also %s", text.ShellQuote(name))
+	case schedule.SecondLine:
+		u.Warn(name, "an earlier --cron has returned, so two crontab lines may share this name, and the check watches only one. %s", secondLineRemedy(name))
+	}
+}
+
+func secondLineRemedy(name string) string {
+	return "A second schedule needs a line with its own name, and --also " + text.ShellQuote(name)
+}
+
 // explainCronSkip says why a job with --cron does not start. Under cron, it is silent if another host has a healthy run.
 func (a *app) explainCronSkip(o *runOptions, summary *runSummary, by *schedule.Skip) {
 	if by.OtherZone {
 		a.ui.Warn(o.name, "skipped, since the run on %s had this schedule in another time zone; give all hosts the same --time-zone", by.Host)
 	}
+	warnSharedName(a.ui, o.name, by.Conflict)
 	due := by.Due.Format(status.ScheduledTime)
 	msg := alreadyRan(by) + ", which counts for " + due
 	if by.Running {
@@ -75,6 +93,7 @@ func (a *app) explainCronSkip(o *runOptions, summary *runSummary, by *schedule.S
 	}
 	startedTwice := by.SameHost && !o.oncePer.options.RetryFailed
 	switch {
+	case by.Conflict != schedule.NoConflict: // the warning names the cause
 	case by.Rescheduled:
 		msg += "; the new schedule is stored"
 	case startedTwice && !a.ui.Terminal:

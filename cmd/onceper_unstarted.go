@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/dlock/dlock/backend/services"
+	"github.com/dlock/dlock/cmd/internal/mistakes"
 	"github.com/dlock/dlock/internal/locks"
 	"github.com/dlock/dlock/internal/shebang"
 	"github.com/dlock/dlock/runner"
@@ -23,9 +24,20 @@ func (o *runOptions) findCommand() (string, error) {
 	return path, nil
 }
 
+// unfound explains an error of findCommand, and stores it for the check.
+func (a *app) unfound(o *runOptions, line mistakes.Run, cause error) error {
+	start, ok := errors.AsType[*runner.StartError](cause)
+	if !ok {
+		return cause
+	}
+	mistake := line.NotFound(start)
+	a.noteUnfound(o, cause, mistake.NameInDoubt)
+	return mistake
+}
+
 // noteUnfound is noteUnstarted before the lock service is open. It stores no name that is a misplaced URL, since that may
 // contain a password.
-func (a *app) noteUnfound(o *runOptions, cause error) {
+func (a *app) noteUnfound(o *runOptions, cause error, nameInDoubt bool) {
 	if !o.oncePer.set() || services.Find(o.name) != nil {
 		return
 	}
@@ -35,17 +47,17 @@ func (a *app) noteUnfound(o *runOptions, cause error) {
 	}
 	defer service.Close()
 	if plan, err := o.plan(a.settings, service.Limits()); err == nil {
-		a.noteUnstarted(service, plan, cause)
+		a.noteUnstarted(service, plan, cause, nameInDoubt)
 	}
 }
 
 // noteUnstarted stores that the command of a periodic job could not be started, if cause says so. Many crontabs discard the message.
-func (a *app) noteUnstarted(service *locks.Service, plan locks.Plan, cause error) {
+func (a *app) noteUnstarted(service *locks.Service, plan locks.Plan, cause error, nameInDoubt bool) {
 	start, ok := errors.AsType[*runner.StartError](cause)
 	if !ok || !plan.Periodic() {
 		return
 	}
-	if err := service.Unstarted(context.Background(), plan, start.Code); err != nil {
+	if err := service.Unstarted(context.Background(), plan, start.Code, nameInDoubt); err != nil {
 		a.ui.Advise(plan.Requests[0].Name, "this start could not be recorded for dlock inspect --check: %v", err)
 	}
 }

@@ -71,8 +71,7 @@ func (a *app) run(o *runOptions, summary *runSummary) error {
 	line := mistakes.Run{Name: o.name, Named: o.named, AfterDash: o.afterDash, Command: o.command}
 	path, err := o.findCommand()
 	if err != nil {
-		a.noteUnfound(o, err)
-		return line.NotFound(err)
+		return a.unfound(o, line, err)
 	}
 	line.WarnMissingName(a.ui)
 	a.warnCronZone(o)
@@ -104,7 +103,7 @@ func (a *app) run(o *runOptions, summary *runSummary) error {
 		return a.excuseBusy(o, summary, busy)
 	}
 	if err != nil {
-		a.noteUnstarted(service, plan, err)
+		a.noteUnstarted(service, plan, err, false)
 		return err
 	}
 	if err := a.ended(o, summary, out); err != nil || !keepsJobLock(o.token.value) {

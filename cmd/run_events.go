@@ -30,11 +30,6 @@ func (r *runEvents) NotRecorded(name string, err error, started bool) {
 	}
 }
 
-// SharesName warns of two jobs under one name. A check would watch only the one that has started last.
-func (r *runEvents) SharesName(name string) {
-	r.ui.Warn(name, "the last start had another schedule and another command. A second job needs its own name, and --also %s", text.ShellQuote(name))
-}
-
 // Runner reports how the command is being stopped, and what it left running.
 func (r *runEvents) Runner(e runner.Event) {
 	name := r.opts.name

@@ -28,10 +28,10 @@ func (a *Attempt) Refuse(ctx context.Context, cause error) (schedule.Refusal, er
 }
 
 // Unstarted is schedule.Job.Unstarted for the periodic job of a plan.
-func (s *Service) Unstarted(ctx context.Context, p Plan, exitCode int) error {
+func (s *Service) Unstarted(ctx context.Context, p Plan, exitCode int, nameInDoubt bool) error {
 	job, err := schedule.Ask(s.b, p.Requests[0], p.Command, p.Schedule)
 	if err != nil {
 		return err
 	}
-	return job.Unstarted(ctx, exitCode)
+	return job.Unstarted(ctx, exitCode, nameInDoubt)
 }

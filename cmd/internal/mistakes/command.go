@@ -2,7 +2,6 @@ package mistakes
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -42,33 +41,33 @@ func (r Run) WarnMissingName(u *ui.Printer) {
 
 // NotFound turns "command not found" into advice for frequent mistakes: a missing lock name or --backend, flags
 // after the name, and a shell command without -c.
-func (r Run) NotFound(err error) error {
+func (r Run) NotFound(start *runner.StartError) *Error {
 	const (
 		form     = "usage: dlock run [flags] NAME -- COMMAND"
 		useShell = "to run a shell command, use -c: dlock run NAME -c 'SHELL COMMAND'"
 	)
-	start, ok := errors.AsType[*runner.StartError](err)
-	if !ok {
-		return err
-	}
-	e, command := &Error{Code: start.Code, Msg: err.Error(), Hint: StartHint(start)}, r.Command[0]
+	e, command := &Error{Code: start.Code, Msg: start.Error(), Hint: StartHint(start)}, r.Command[0]
 	variable, _, assigns := strings.Cut(command, "=")
 	switch nameIsProgram := !r.Named && IsProgram(r.Name); {
 	case !r.Named && services.Find(r.Name) != nil:
 		e.Lock = SchemeOnly(r.Name)
 		e.Msg, e.Hint = "command not found, since this URL was taken as the lock name", backendHint
+		e.NameInDoubt = true
 	case command == "":
 		e.Msg = `"": command not found`
 	case command == "-c":
 		e.Hint = "leave out the -- before -c: dlock run NAME -c 'SHELL COMMAND'"
 	case hasTypographicDash(command) || hasTypographicDash(r.Name):
 		e.Hint = dashHint
+		e.NameInDoubt = true
 	case nameIsProgram && strings.Contains(r.Name, "/"):
 		e.Hint = "the lock name comes first: dlock run NAME -- " + text.ShellQuote(r.Name) + " [ARG…]"
+		e.NameInDoubt = true
 	case strings.HasPrefix(command, "-"):
 		e.Hint = fmt.Sprintf("write the flags of dlock before the lock name %q; %s", r.Name, form)
 		if nameIsProgram {
 			e.Hint = fmt.Sprintf("write the flags of dlock before the lock name %q, or is the name missing? %s", r.Name, form)
+			e.NameInDoubt = true
 		}
 	case assigns && !strings.ContainsAny(variable, "/ \t\n"):
 		e.Msg, e.Hint = fmt.Sprintf("%q: command not found", variable+"=…"), useShell // the value may be a password
@@ -79,8 +78,10 @@ func (r Run) NotFound(err error) error {
 	case e.Hint != "":
 	case nameIsProgram:
 		e.Hint = fmt.Sprintf("%q was taken as the lock name; is that missing? %s", r.Name, form)
+		e.NameInDoubt = true
 	case !r.Named && slices.Index(r.Command, "--") == 1:
 		e.Hint = fmt.Sprintf("only one word may stand between the flags and the --, and %q was taken as the lock name; %s", r.Name, form)
+		e.NameInDoubt = true
 	case r.Named && start.Code == 127 && !strings.Contains(command, "/"):
 		e.Hint = "write the full path, since no directory in PATH contains this program"
 	}

@@ -16,6 +16,8 @@ type Error struct {
 	Lock string
 	Msg  string
 	Hint string
+
+	NameInDoubt bool // the hint says that the lock name may be missing or misplaced
 }
 
 // Error returns the message.

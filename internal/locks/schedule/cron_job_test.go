@@ -70,7 +70,7 @@ func TestDecideWithCron(t *testing.T) {
 			switch {
 			case err != nil:
 				t.Fatalf("%s: %v", c.name, err)
-			case ran && s.lastJob.SharesName():
+			case ran && s.lastJob.Conflict() == SecondJob:
 				got += "2"
 			case ran:
 				got += "r"
@@ -202,7 +202,7 @@ func TestCommandThatCannotStart(t *testing.T) {
 	for _, o := range []Options{cronIn(t, "0 2 * * 1-5", time.UTC), {Period: calendar("day", time.UTC)}, {Period: Every(day)}} {
 		s := &service{}
 		reported := func(at string) bool {
-			if err := s.job(o.at(at)).Unstarted(t.Context(), 127); err != nil {
+			if err := s.job(o.at(at)).Unstarted(t.Context(), 127, false); err != nil {
 				t.Fatal(err)
 			}
 			return s.onlyJob(t, at).Failed()
@@ -227,7 +227,7 @@ func TestCoarseClockKeepsTheOrder(t *testing.T) {
 	if s.onlyJob(t, "3h").Blocked {
 		t.Error("the run came after the refusal")
 	}
-	err := s.job(two.at("2h").retrying()).Unstarted(t.Context(), 127)
+	err := s.job(two.at("2h").retrying()).Unstarted(t.Context(), 127, false)
 	if err != nil || s.onlyJob(t, "3h").Unstarted == nil {
 		t.Errorf("the retry came after the run: %v", err)
 	}

@@ -152,7 +152,7 @@ func (y *cronYear) start(k tick, now time.Time, lasts time.Duration) {
 		return
 	}
 	skip, err := job.Claim(ctx, nil)
-	if err != nil || job.SharesName() {
+	if err != nil || (job.Conflict() != NoConflict && !k.edit) {
 		y.t.Fatalf("%v: an error or a warning: %v", now, err)
 	}
 	if skip != nil {

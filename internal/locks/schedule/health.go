@@ -24,6 +24,8 @@ type Health struct {
 	Running   bool
 	Blocked   bool // it is due, and a start since Last was refused
 
+	Failures []time.Duration // since each of its last two failed periods, if that is less than an hour
+
 	Missed  bool    // it is Overdue, or has a Gap
 	Overdue bool    // its next start is too late
 	Gap     *Event  // it was overdue, and has started within the last hour
@@ -45,6 +47,9 @@ type Event struct {
 
 // Failed reports whether the last run that has ended failed or crashed, or the command cannot be started.
 func (h Health) Failed() bool { return h.Unstarted != nil || (h.Ended != nil && !h.Ended.Succeeded()) }
+
+// FailsRepeatedly reports whether two periods have failed within the last hour, whatever the last run has done.
+func (h Health) FailsRepeatedly() bool { return len(h.Failures) > 1 }
 
 // Jobs returns the periodic jobs of a lock, in the order in which they are due.
 func Jobs(s backend.Status) ([]Health, error) {
@@ -118,6 +123,7 @@ func (h *Health) addStarts(starts []start, lock backend.Status) {
 	}
 	if len(starts) > 0 {
 		h.Ended = new(starts[0].run(lock.Period.Now))
+		h.Failures = recentFailures(starts, lock.Period.Now)
 	}
 }
 

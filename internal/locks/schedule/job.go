@@ -34,7 +34,7 @@ type Job struct {
 	waited  func() time.Duration
 	claimed bool // the service may have stored this start
 
-	sharesName bool
+	conflict Conflict
 }
 
 // Ask notes the time at which a run asks for its lock, which decides its period. It sends no request.
@@ -99,7 +99,7 @@ func (j *Job) Claim(ctx context.Context, last *backend.LastRun) (skip *Skip, err
 		}
 		j.claimed = true
 		if !r.isAmong(rec.Starts) {
-			j.sharesName = rec.begin(r, next)
+			j.conflict = rec.begin(r, next)
 		}
 		return nil
 	})
@@ -110,8 +110,13 @@ func (j *Job) Claim(ctx context.Context, last *backend.LastRun) (skip *Skip, err
 	return nil, err
 }
 
-// SharesName reports whether Claim has started a job with --cron after one with another schedule and another command.
-func (j *Job) SharesName() bool { return j != nil && j.sharesName }
+// Conflict returns what Claim has noticed when it started the job.
+func (j *Job) Conflict() Conflict {
+	if j == nil {
+		return NoConflict
+	}
+	return j.conflict
+}
 
 // preserve copies the last run of an earlier release, which this run is about to replace. A failure must not keep a job
 // from running that is not periodic itself.

@@ -49,3 +49,12 @@ func (rec *record) takeOverEvents(l label) {
 		}
 	}
 }
+
+// takeOverTries gives the label of r to the tries of its command with a period that has never had a run.
+func (rec *record) takeOverTries(r request) {
+	for i, e := range rec.History {
+		if e.Command == r.Command && !rec.hasStarts(e.label()) {
+			rec.History[i].Period = r.Period
+		}
+	}
+}

@@ -51,6 +51,8 @@ type event struct {
 
 	Scheduled bool `json:"s,omitempty"` // of a gap: At is its first scheduled time, and not the end of its last period
 
+	Command uint16 `json:"c,omitempty"` // of a start without a run; see fingerprint
+
 	// Of a run:
 	Ended    bool  `json:"e,omitempty"` // it has a result
 	Took     int64 `json:"d,omitempty"` // in milliseconds
@@ -109,17 +111,19 @@ func (n *notes) expire(now time.Time) {
 	})
 }
 
-// begin stores the starts that decide has returned for a job that is due. It reports whether r has --cron, and follows
-// another job.
-func (rec *record) begin(r request, starts []start) (sharesName bool) {
-	earlier, found := rec.previous(r)
-	if found {
+// begin stores the starts that decide has returned for a job that is due.
+func (rec *record) begin(r request, starts []start) (conflict Conflict) {
+	if earlier, found := rec.previous(r); found {
 		rec.noteGap(earlier, r)
+		conflict = rec.noteEdit(earlier, r)
 	}
 	rec.Starts = starts
 	if r.Cron != "" {
 		rec.takeOver(r)
+	} else {
+		rec.takeOverTries(r)
 	}
+	rec.Starts[0].Failed = failedBefore(rec.labelled(r.label()).starts).recent(r.Started)
 	rec.expire(r.Started)
 	for i, e := range rec.History { // by a coarse clock, r could seem older than a refusal before it
 		rec.History[i].At = min(e.At, millisOf(r.Started))
@@ -130,7 +134,7 @@ func (rec *record) begin(r request, starts []start) (sharesName bool) {
 	if r.retryFailed {
 		rec.Retry = append(rec.Retry, r.Period)
 	}
-	return found && r.relationTo(earlier) == replacedJob
+	return conflict
 }
 
 // within returns the notes that add at most size bytes to a record. The oldest events give way first.

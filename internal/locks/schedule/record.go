@@ -21,6 +21,7 @@ type record struct {
 	Unlisted unlisted `json:"unlisted,omitzero"` // the steps for which Steps had no room
 	Newest   turn     `json:"newest,omitzero"`   // the last run with --replace or --supersede
 	Awaited  awaited  `json:"awaited,omitzero"`
+	Former   []uint16 `json:"former,omitempty"` // the expressionID of each earlier expression, the newest first
 
 	notes
 
@@ -42,6 +43,7 @@ type start struct {
 	To      time.Time       `json:"to,omitzero"`
 	Started time.Time       `json:"started"` // on the clock of the service
 	Result  *backend.Result `json:"result,omitempty"`
+	Failed  failures        `json:"failed,omitzero"` // see failedBefore
 
 	unknown stored.Unknown
 }
@@ -102,6 +104,9 @@ func (r record) encode() ([]byte, error) {
 	if text, err := stored.Marshal(r, r.unknown); len(text)+reserve <= backend.MaxPeriodSize {
 		return text, err
 	}
+	if r.keeping(1).sizeWithoutNotes()+reserve > backend.MaxPeriodSize {
+		r.dropEvidence()
+	}
 	least := r.keeping(1)
 	size, leastSize := r.sizeWithoutNotes(), least.sizeWithoutNotes()
 	if size > backend.MaxPeriodSize {
@@ -112,6 +117,15 @@ func (r record) encode() ([]byte, error) {
 	}
 	r.notes = r.within(min(notesSize, backend.MaxPeriodSize-max(size, leastSize+reserve)))
 	return stored.Marshal(r, r.unknown)
+}
+
+// dropEvidence removes the fields outside the notes that only serve warnings. They must never take the room of a start or a
+// step, and earlier releases cannot trim them.
+func (r *record) dropEvidence() {
+	r.Former = nil
+	for i := range r.Starts {
+		r.Starts[i].Failed = failures{}
+	}
 }
 
 // keeping returns the record with the n newest starts of each job. The others become history.

@@ -145,7 +145,10 @@ func (r request) runOfPeriod(starts []start) (*start, error) {
 
 // notRun returns the event of a start that was due. It is newer than the stored starts, even if the service's clock is coarse.
 func (rec record) notRun(r request, kind EventKind) event {
-	e := event{Kind: kind, Period: rec.jobOf(r).period, At: millisOf(r.Started), Host: briefHost(r.Host), Until: millisOf(r.due())}
+	e := event{
+		Kind: kind, Period: rec.jobOf(r).period, Command: r.Command,
+		At: millisOf(r.Started), Host: briefHost(r.Host), Until: millisOf(r.due()),
+	}
 	for _, s := range rec.Starts {
 		if s.Started.Sub(r.Started) < clockNoise {
 			e.At = max(e.At, millisOf(s.Started)+1)

@@ -23,15 +23,16 @@ func (r request) startAfter(starts []start) start {
 }
 
 // reschedule gives the expression of a skipped start to the job's newest start, and reports whether it was new.
-func (rec *record) reschedule(r request) bool {
+func (rec *record) reschedule(r request) (bool, Conflict) {
 	s := rec.lastStartOf(r)
 	if s == nil || !r.contains(s.Asked) || sameExpression(s.Cron, r.Cron) {
-		return false
+		return false, NoConflict
 	}
+	conflict := rec.noteEdit(*s, r)
 	s.Cron, s.Late = r.Cron, r.Late
 	s.From, s.To = r.From, r.To
 	rec.takeOver(r)
-	return true
+	return true, conflict
 }
 
 // contains reports whether a start at t would belong to the same scheduled time as r.

@@ -17,16 +17,18 @@ type Skip struct {
 	Due         time.Time // the scheduled time of the run that is skipped
 	OtherZone   bool      // the same expression had other times
 	Rescheduled bool      // the run that is skipped has stored a new expression
+	Conflict    Conflict
 }
 
 // skip describes the start that makes r skip, and stores a new expression of r.
 func (rec *record) skip(r request, usedBy start) *Skip {
-	return &Skip{
+	skip := &Skip{
 		LastRun:      usedBy.run(r.Started),
 		SameHost:     usedBy.Host == r.Host,
 		OtherCommand: !usedBy.untracked() && usedBy.Command != r.Command,
 		Due:          r.From,
 		OtherZone:    r.inOtherZone(usedBy),
-		Rescheduled:  rec.reschedule(r),
 	}
+	skip.Rescheduled, skip.Conflict = rec.reschedule(r)
+	return skip
 }

@@ -6,9 +6,12 @@ import (
 )
 
 // Unstarted stores that dlock could not start the command of a periodic job, and exits with this code. The period stays
-// unused. Unstarted needs no lock.
-func (j *Job) Unstarted(ctx context.Context, exitCode int) error {
+// unused. Unstarted needs no lock. If the name is in doubt, it stores nothing unless the lock has a job already.
+func (j *Job) Unstarted(ctx context.Context, exitCode int, nameInDoubt bool) error {
 	return j.update(ctx, minorLimit, func(rec *record, r request) error {
+		if nameInDoubt && len(rec.group()) == 0 {
+			return nil
+		}
 		usedBy, _ := r.runOfPeriod(rec.Starts) // with a wrong clock, the period counts as having no run
 		e := rec.notRun(r, Unstarted)
 		e.ExitCode = exitCode

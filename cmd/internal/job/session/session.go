@@ -64,8 +64,8 @@ type Events interface {
 	ReleaseFailed(name string, err error, lease backend.Lease)
 	// NotRecorded receives why the service does not know that a periodic job has ended, or that it did not start.
 	NotRecorded(name string, err error, started bool)
-	// SharesName receives the lock of a job with --cron that seems to be a second job under this name.
-	SharesName(name string)
+	// SharesName receives the lock of a job with --cron that seems to have two crontab lines.
+	SharesName(name string, c schedule.Conflict)
 }
 
 // session is a run from the moment the locks are acquired until they are released.
@@ -108,8 +108,8 @@ func (s *session) claim() (skip *schedule.Skip, err error) {
 			if skip, err = l.Schedule.Claim(ctx, l.Grant().Last); skip != nil || err != nil {
 				break
 			}
-			if l.Schedule.SharesName() {
-				s.events.SharesName(l.Name)
+			if c := l.Schedule.Conflict(); c != schedule.NoConflict {
+				s.events.SharesName(l.Name, c)
 			}
 		}
 		return err
