@@ -67,7 +67,8 @@ COMMAND may use the same codes. To tell them apart, use --report.`
   1    two holders at once, or a fencing token that did not grow` + commonExitCodes + deniedExitCode
 	inspectExitCodes = `Exit codes:
   0    shown; with --quiet: held
-  1    with --quiet: free; with --check: something needs attention` + commonExitCodes + deniedExitCode
+  1    with --quiet: free; with --check: something needs attention;
+       with --notify: the message was not delivered` + commonExitCodes + deniedExitCode
 	doctorExitCodes = `Exit codes:
   0    nothing is wrong
   1    with --strict: there are warnings` + commonExitCodes

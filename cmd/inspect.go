@@ -7,6 +7,7 @@ import (
 	"errors"
 	"io"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -27,6 +28,7 @@ type inspectOptions struct {
 	path     string
 	quiet    bool // print nothing and answer by exit code
 	health   bool // --check
+	notify   string
 	json     bool
 	format   string
 	watch    bool
@@ -55,7 +57,9 @@ locks. With names, show all details.
 
   dlock inspect                     all locks
   dlock inspect nightly             one lock and its queue
-  dlock inspect --check             only what needs attention, for cron
+  dlock inspect --check             only what needs attention
+  dlock inspect --check --notify 'curl -fsS --data-binary @- URL'
+                                    send each alarm once, for cron
   dlock inspect --path FILE         the lock of flock(1) on a file or directory
   dlock inspect --watch             refresh every two seconds, until you press q
   dlock inspect --watch --json      the same for programs, one object per line
@@ -67,9 +71,15 @@ other programs use may not be listed. Ask for them by name.
 On a terminal the output is coloured, unless NO_COLOR is set.
 
 With --check, print nothing if all is well. Otherwise print a line for each job
-with --cron or --once-per that has failed, crashed or is missed, for each
-problem and for each unknown name, and exit with 1. A named lock without such a
-job is reported if its last run failed. Without names, warn if there is no job.
+with --cron or --once-per that has failed, crashed or is missed, or has failed
+twice within an hour, for each problem and for each unknown name, and exit
+with 1. A named lock without such a job is reported if its last run failed.
+Without names, warn if there is no job.
+
+With --notify, give COMMAND only the news on its standard input: a greeting,
+each alarm, its recovery, and one reminder a day. All hosts with the same
+COMMAND send each message once. Exit with 1 only if COMMAND fails or takes more
+than 30 seconds. The next check then sends the message again.
 
 With --quiet, print nothing. Without --check, the exit code is then 0 if all
 named locks are held, and 1 if one of them is free.
@@ -92,6 +102,9 @@ func newInspectCmd(a *app, runF func(*inspectOptions) error) *cobra.Command {
 			if runF != nil {
 				return runF(o)
 			}
+			if o.notify != "" {
+				return a.notify(o)
+			}
 			return a.inspect(o)
 		},
 		ValidArgsFunction: a.completeNames,
@@ -99,6 +112,7 @@ func newInspectCmd(a *app, runF func(*inspectOptions) error) *cobra.Command {
 	flags := c.Flags()
 	flags.StringVar(&o.path, "path", "", "show the lock of flock(1) on `FILE`, instead of named locks")
 	flags.BoolVar(&o.health, "check", false, "print only failed or missed periodic jobs and problems, and exit with 1 if there are any")
+	flags.StringVar(&o.notify, "notify", "", "with --check: pipe what is new to the shell command `COMMAND`, once for all hosts")
 	flags.BoolVar(&o.json, "json", false, "print JSON")
 	flags.StringVar(&o.format, "format", formatText, "`FORMAT`: text, json or prometheus")
 	flags.BoolVar(&o.watch, "watch", false, "refresh until q or Ctrl-C")
@@ -107,6 +121,8 @@ func newInspectCmd(a *app, runF func(*inspectOptions) error) *cobra.Command {
 	completeValues(c, "format", inspectFormats...)
 	return c
 }
+
+const notifyUsage = "usage: dlock inspect --check --notify 'SHELL COMMAND'"
 
 // check validates the options.
 func (o *inspectOptions) check(flags flagSet) error {
@@ -122,6 +138,10 @@ func (o *inspectOptions) check(flags flagSet) error {
 		return usageError("--path is empty")
 	case o.path != "" && (len(o.names) > 0 || slices.ContainsFunc([]string{"backend", "backend-file", "namespace"}, flags.Changed)):
 		return usageError("--path cannot be combined with a lock name, --backend, --backend-file or --namespace")
+	case flags.Changed("notify") && !o.health:
+		return &exitError{code: exitUsage, msg: "--notify needs --check", hint: notifyUsage}
+	case flags.Changed("notify") && strings.TrimSpace(o.notify) == "":
+		return &exitError{code: exitUsage, msg: "--notify is empty, so no alarm would reach anybody", hint: notifyUsage}
 	case o.health && (o.watch || otherOutput || o.path != ""):
 		return usageError("--check cannot be combined with --watch, --json, --format, --output or --path")
 	case o.quiet && !o.health && allLocks:
@@ -160,14 +180,19 @@ func distinct(names []string) (list []string) {
 	return list
 }
 
-func (a *app) look(ctx context.Context, o *inspectOptions, s *locks.Service, namespace string) status.Report {
-	inspect := s.Inspect
-	if o.watch {
-		inspect = s.InspectOnce // --watch shows an outage at once, and retries at its next refresh
-	} else if o.health {
-		inspect = s.InspectPatiently
+// inspector returns how patiently to read the locks.
+func (o *inspectOptions) inspector(s *locks.Service) status.Inspector {
+	switch {
+	case o.watch:
+		return s.InspectOnce // --watch shows an outage at once, and retries at its next refresh
+	case o.health:
+		return s.InspectPatiently
 	}
-	r := status.Look(ctx, inspect, s.Limits(), namespace, o.names...)
+	return s.Inspect
+}
+
+func (a *app) look(ctx context.Context, o *inspectOptions, inspect status.Inspector, limits backend.Limits, namespace string) status.Report {
+	r := status.Look(ctx, inspect, limits, namespace, o.names...)
 	r.Path = o.path != ""
 	if len(o.names) == 0 {
 		r.Locks = slices.DeleteFunc(r.Locks, schedule.OnlyBookkeeping)
@@ -202,7 +227,9 @@ func (a *app) inspect(o *inspectOptions) error {
 	if name, ok := nameOfPath(service); ok {
 		o.names = []string{name}
 	}
-	look := func(ctx context.Context) status.Report { return a.look(ctx, o, service, t.Namespace) }
+	look := func(ctx context.Context) status.Report {
+		return a.look(ctx, o, o.inspector(service), service.Limits(), t.Namespace)
+	}
 	if o.watch {
 		return a.watch(o, look)
 	}

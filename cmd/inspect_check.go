@@ -15,49 +15,59 @@ import (
 // starts at one moment, so a job that is just starting or ending can look crashed.
 const secondLook = 500 * time.Millisecond
 
-// checkHealth prints what needs attention in the first report, if the next one agrees.
-func (a *app) checkHealth(o *inspectOptions, first status.Report, next func() status.Report) error {
-	if !first.Named && !o.quiet && !first.HasJobs() {
-		a.warnNothingToWatch(first)
-	}
-	found := first.Check()
-	if len(found) == 0 {
-		return nil
+// checkTwice returns what needs attention in the first report, if the next one agrees.
+func (a *app) checkTwice(first status.Report, next func() status.Report) status.Checked {
+	checked := first.Check(a.settings.next)
+	if len(checked.Findings) == 0 {
+		return checked
 	}
 	time.Sleep(secondLook)
 	if second := next(); second.Err == nil {
+		again := second.Check(a.settings.next)
 		still := map[string]bool{}
-		for _, f := range second.Check() {
+		for _, f := range again.Findings {
 			still[f.Lock] = true
 		}
-		found = slices.DeleteFunc(found, func(f status.Finding) bool { return !still[f.Lock] })
+		checked.Findings = slices.DeleteFunc(checked.Findings, func(f status.Finding) bool { return !still[f.Lock] })
+		checked.Jobs = again.Jobs
 	}
-	if len(found) == 0 {
+	return checked
+}
+
+// checkHealth prints the findings and their hints.
+func (a *app) checkHealth(o *inspectOptions, first status.Report, next func() status.Report) error {
+	checked := a.checkTwice(first, next)
+	if none, ok := nothingToWatch(first, checked); ok && !o.quiet {
+		a.ui.Warn("", "%s", none.Text)
+		a.ui.FollowUp(none.Hints.Other)
+	}
+	if len(checked.Findings) == 0 {
 		return nil
 	}
 	if !o.quiet {
-		if err := status.WriteFindings(a.stdout, terminal.ScreenOf(a.stdout), found); err != nil {
+		if err := status.WriteFindings(a.stdout, terminal.ScreenOf(a.stdout), checked.Findings); err != nil {
 			return err
 		}
-		a.hintEditedSchedule(found)
+		for _, hint := range status.HintsOf(checked.Findings) {
+			a.ui.FollowUp(hint)
+		}
 	}
 	return &exitError{code: 1}
 }
 
-// warnNothingToWatch keeps a check in the wrong place from looking like a healthy one.
-func (a *app) warnNothingToWatch(r status.Report) {
+// nothingToWatch keeps a check in the wrong place from looking like a healthy one.
+func nothingToWatch(r status.Report, checked status.Checked) (status.Finding, bool) {
+	if r.Named || len(checked.Jobs) > 0 {
+		return status.Finding{}, false
+	}
 	namespace := "the default namespace"
 	if r.Namespace != "" {
 		namespace = fmt.Sprintf("the namespace %q", r.Namespace)
 	}
-	a.ui.Warn("", "no job to watch: %s has none with --cron or --once-per in %s for the user %s",
-		status.DescribeService(r.Service), namespace, owner.Self(backend.Run, nil, "").User)
-	a.ui.FollowUp("run the check as the user of the jobs, and with their lock service. A new job appears at its first start")
-}
-
-func (a *app) hintEditedSchedule(found []status.Finding) {
-	if i := slices.IndexFunc(found, func(f status.Finding) bool { return f.Absent }); i >= 0 {
-		a.ui.FollowUp("if you have changed the schedule, run the line with the new --cron once by hand, which stores it. If you have removed the job: " +
-			a.settings.next("forget", found[i].Lock))
-	}
+	return status.Finding{
+		Kind: status.NoJob,
+		Text: fmt.Sprintf("no job to watch: %s has none with --cron or --once-per in %s for the user %s",
+			status.DescribeService(r.Service), namespace, owner.Self(backend.Run, nil, "").User),
+		Hints: status.Hints{Other: "run the check as the user of the jobs, and with their lock service. A new job appears at its first start"},
+	}, true
 }

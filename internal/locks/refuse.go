@@ -14,17 +14,22 @@ func (p Plan) Periodic() bool { return p.Schedule != schedule.Options{} }
 
 // Refuse is schedule.Job.Refuse for a periodic job whose Take has failed because one of its locks is busy.
 func (a *Attempt) Refuse(ctx context.Context, cause error) (schedule.Refusal, error) {
+	var holders []backend.Holder
+	if busy := busyOf(cause); busy != nil {
+		holders = busy.Holders
+	}
+	return a.jobs[0].Refuse(ctx, holders)
+}
+
+// busyOf returns the holders because of which a run has given up, or nil after any other error.
+func busyOf(cause error) *backend.BusyError {
 	busy, _ := errors.AsType[*backend.BusyError](cause)
 	if late, ok := errors.AsType[*acquire.TimeoutError](cause); ok {
 		busy = late.Busy
 	} else if full, ok := errors.AsType[*acquire.QueueFullError](cause); ok {
 		busy = full.Busy
 	}
-	var holders []backend.Holder
-	if busy != nil {
-		holders = busy.Holders
-	}
-	return a.jobs[0].Refuse(ctx, holders)
+	return busy
 }
 
 // Unstarted is schedule.Job.Unstarted for the periodic job of a plan.

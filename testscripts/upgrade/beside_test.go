@@ -24,6 +24,9 @@ func testBeside(t *testing.T, s service, url string, r release) {
 	} else {
 		t.Logf("this clone lacks %s, so today's dlock plays both parts; the samples still cover what %[1]s stores", r)
 	}
+	if r.number >= 4 { // 0.4.0 brought inspect --check
+		t.Run("notify", func(t *testing.T) { testNotify(t, old, url) })
+	}
 	tests := map[string]func(meeting){"crowd": func(m meeting) { m.crowd(r.latest) }}
 	probe := host{t, old, url} // the release comes first, and so creates the tables
 	for mode, flag := range modes {

@@ -23,6 +23,8 @@ type record struct {
 	Awaited  awaited  `json:"awaited,omitzero"`
 	Former   []uint16 `json:"former,omitempty"` // the expressionID of each earlier expression, the newest first
 
+	Alarms json.RawMessage `json:"alarms,omitempty"` // only of an AlarmLock
+
 	notes
 
 	unknown stored.Unknown
@@ -67,6 +69,9 @@ func (s start) run(now time.Time) backend.LastRun {
 
 // OnlyBookkeeping reports whether a service lists a free lock only because of a record that has no periodic job.
 func OnlyBookkeeping(s backend.Status) bool {
+	if IsAlarmLock(s.Name) {
+		return len(s.Holders)+len(s.Waiters) == 0 // a killed check leaves a last run
+	}
 	p := s.Period
 	if s.Period = nil; p == nil || s.Listed() || len(s.Problems) > 0 {
 		return false
@@ -157,6 +162,9 @@ const memory = 32 * day
 
 // lifetime returns how long a service must keep the record.
 func (r record) lifetime() time.Duration {
+	if r.Alarms != nil {
+		return AlarmLifetime
+	}
 	longest := r.Awaited.Length + r.Awaited.Late
 	for _, s := range r.Starts {
 		longest = max(longest, s.Length+s.Late)

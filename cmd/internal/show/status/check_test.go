@@ -1,11 +1,17 @@
 package status
 
 import (
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/dlock/dlock/backend"
 )
+
+func suggest(subcommand string, args ...string) string {
+	return "dlock " + subcommand + " " + strings.Join(args, " ")
+}
 
 func TestCheckOfLockWithoutPeriod(t *testing.T) {
 	holder := func(kind backend.OwnerKind, held time.Duration) []backend.Holder {
@@ -25,7 +31,7 @@ func TestCheckOfLockWithoutPeriod(t *testing.T) {
 		"an earlier reader": {nil, holder(backend.Run, 3*time.Hour), true},
 	} {
 		locks := []backend.Status{{Holders: c.holders, Last: &backend.LastRun{Ago: 2 * time.Hour, Result: c.result}}}
-		named, listed := Report{Locks: locks, Named: true}.Check(), Report{Locks: locks}.Check()
+		named, listed := Report{Locks: locks, Named: true}.Check(suggest).Findings, Report{Locks: locks}.Check(suggest).Findings
 		if (len(named) > 0) != c.reported || len(listed) > 0 {
 			t.Errorf("%s: by name %v, otherwise %v", name, named, listed)
 		}
@@ -36,20 +42,28 @@ func TestCheckNamesTimeAndCause(t *testing.T) {
 	const (
 		monday = `{"token":"a","host":"web1","period":"1d","length":86400000000000,"cron":"0 2 * * *","late":600000000000,` +
 			`"to":"2027-01-05T02:00:00+01:00","started":"2027-01-04T01:00:01Z"`
-		missed = "missed (cron 0 2 * * *): no run has started for 2027-01-05 01:00 UTC (02:00 UTC+01:00); "
+		missed  = "missed (cron 0 2 * * *): no run has started for 2027-01-05 01:00 UTC (02:00 UTC+01:00); "
+		lastRun = "last run 2027-01-04 01:00:01 on web1: ok in 41s"
 	)
 	now := time.Date(2027, 1, 5, 1, 15, 0, 0, time.UTC)
 	for _, c := range []struct {
 		rest    string // of the record
 		holders []backend.Holder
-		want    Finding
+		want    string
+		hints   []string // a part of each
 	}{
-		{`,"result":{"took":41000000000}}]}`, nil, Finding{Text: missed + "last run 2027-01-04 01:00:01 on web1: ok in 41s", Absent: true}},
-		{`}]}`, []backend.Holder{{Token: "a"}}, Finding{Text: missed + "its run from 2027-01-04 01:00:01 on web1 has not ended"}},
+		{`,"result":{"took":41000000000}}]}`, nil, missed + lastRun, []string{"--retry-failed", "new --cron", "dlock forget j"}},
+		{`,"result":{"took":41000000000}}],"history":[{"k":"missed","p":"1d","t":1799020000000,"u":1799024401000,"s":true}]}`,
+			nil, missed + lastRun, []string{"--retry-failed", "--max-late", "new --cron", "dlock forget j"}},
+		{`}]}`, []backend.Holder{{Token: "a"}}, missed + "its run from 2027-01-04 01:00:01 on web1 has not ended", nil},
 	} {
 		record := &backend.PeriodRecord{Text: []byte(`{"version":3,"starts":[` + monday + c.rest), Now: now}
-		r := Report{Time: now, Locks: []backend.Status{{Holders: c.holders, Period: record}}}
-		if got := r.Check(); len(got) != 1 || got[0] != c.want {
+		r := Report{Time: now, Locks: []backend.Status{{Name: "j", Holders: c.holders, Period: record}}}
+		got := r.Check(suggest).Findings
+		if hints := HintsOf(slices.Concat(got, got)); !slices.EqualFunc(hints, c.hints, strings.Contains) {
+			t.Errorf("hints %q, want %q", hints, c.hints)
+		}
+		if len(got) != 1 || got[0].Text != c.want {
 			t.Errorf("%+v, want %+v", got, c.want)
 		}
 	}

@@ -107,6 +107,9 @@ func (r Report) jobDetails(job schedule.Health) (d details) {
 	result := resultOfJob(job)
 	d.add("job", scheduleOf(job))
 	d.addStyled("  result", string(result), result.style())
+	if job.FailsRepeatedly() {
+		d.addStyled("  failed repeatedly", r.describeFailures(job), terminal.Red)
+	}
 	due := dueIn(job)
 	if job.Cron != "" {
 		due += "; scheduled for " + r.scheduled(job, job.Due)

@@ -26,9 +26,22 @@ const (
 	resultUnstarted result = "not started" // only of a start. Its job has failed
 )
 
-func (r result) bad() bool {
-	return r == resultFailed || r == resultTimedOut || r == resultCrashed || r == resultMissed
+// kind returns the kind of finding of a bad result, and otherwise 0.
+func (r result) kind() Kind {
+	switch r {
+	case resultFailed:
+		return Failed
+	case resultTimedOut:
+		return TimedOut
+	case resultCrashed:
+		return Crashed
+	case resultMissed:
+		return Missed
+	}
+	return 0
 }
+
+func (r result) bad() bool { return r.kind() != 0 }
 
 func (r result) style() terminal.Style {
 	switch {
@@ -109,6 +122,9 @@ func outcome(s backend.Status) (result, string) {
 	}
 	job := jobs[max(0, i)]
 	run := briefJob(job) + ", due " + dueIn(job)
+	if job.FailsRepeatedly() && !job.Failed() {
+		run += ", failed repeatedly before"
+	}
 	if len(jobs) > 1 {
 		run += " (" + scheduleOf(job) + ")"
 	}

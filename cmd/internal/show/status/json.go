@@ -50,6 +50,7 @@ type (
 		Due         float64     `json:"due_in_seconds"`
 		Result      result      `json:"result"`
 		Missed      bool        `json:"missed,omitempty"` // also if Result shows a later failure
+		Repeatedly  bool        `json:"failed_repeatedly,omitempty"`
 		Running     bool        `json:"running,omitempty"`
 		Outdated    bool        `json:"outdated,omitempty"`
 		LastStart   *jsonRun    `json:"last_start,omitempty"`
@@ -156,7 +157,7 @@ func toJSON(s backend.Status) jsonStatus {
 func jobToJSON(job schedule.Health) jsonJob {
 	j := jsonJob{
 		Period: job.Period, Cron: job.Cron, Due: job.In.Seconds(),
-		Result: resultOfJob(job), Missed: job.Missed, Running: job.Running, Outdated: job.Outdated,
+		Result: resultOfJob(job), Missed: job.Missed, Repeatedly: job.FailsRepeatedly(), Running: job.Running, Outdated: job.Outdated,
 		LastStart: runToJSON(job.Last), LastSuccess: runToJSON(job.Success),
 	}
 	for _, e := range job.Events {

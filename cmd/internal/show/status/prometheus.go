@@ -42,6 +42,8 @@ type jobMetric struct {
 var jobMetrics = []jobMetric{
 	{"dlock_job_failed", "1 if the job's last run failed, timed out or crashed, or its command cannot be started, else 0.",
 		func(_ backend.Status, job schedule.Health) string { return truth(job.Failed()) }},
+	{"dlock_job_failed_repeatedly", "1 if two or more of the job's periods have failed within the last hour, else 0.",
+		func(_ backend.Status, job schedule.Health) string { return truth(job.FailsRepeatedly()) }},
 	{"dlock_job_missed", "1 if the job has missed a scheduled time or a whole period, else 0.",
 		func(_ backend.Status, job schedule.Health) string { return truth(job.Missed) }},
 	{"dlock_job_last_start_seconds", "The job's last start, as a Unix time.",

@@ -124,7 +124,11 @@ func (f fleet) replay(transcript string) string {
 		r.Time = r.Time.UTC()
 		switch {
 		case check:
-			f.must(WriteFindings(&out, sc, r.Check()))
+			found := r.Check(suggest).Findings
+			f.must(WriteFindings(&out, sc, found))
+			for _, hint := range HintsOf(found) {
+				out.WriteString("dlock: hint: " + hint + "\n")
+			}
 		case r.Named:
 			f.must(r.WriteDetails(&out, sc))
 		default:

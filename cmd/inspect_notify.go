@@ -1,0 +1,124 @@
+package cmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"syscall"
+
+	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/cmd/internal/alarm"
+	"github.com/dlock/dlock/cmd/internal/job/interrupt"
+	"github.com/dlock/dlock/cmd/internal/show/status"
+	"github.com/dlock/dlock/internal/locks"
+	"github.com/dlock/dlock/internal/locks/owner"
+	"github.com/dlock/dlock/internal/locks/target"
+	"github.com/dlock/dlock/internal/secret"
+	"github.com/dlock/dlock/runner"
+)
+
+// notifier is dlock inspect --check --notify.
+type notifier struct {
+	*app
+	opts *inspectOptions
+
+	jobs      *locks.Service // nil if the settings are unusable
+	unusable  error
+	namespace string
+}
+
+func (a *app) notify(o *inspectOptions) error {
+	service, t, err := a.service()
+	if _, signalled := errors.AsType[*interrupt.SignalError](err); signalled {
+		return err
+	}
+	n := notifier{app: a, opts: o, jobs: service, unusable: err, namespace: t.Namespace}
+	self := owner.Self(backend.Run, nil, "")
+	check := alarm.Check{
+		Service: n.serviceName(), Host: alarm.Host{Name: self.Host, PIDNS: self.PIDNS},
+		Suggest: a.settings.next, Look: n.check, Deliver: n.deliver,
+	}
+	if service != nil {
+		defer service.Close()
+		check.Shared = n.store(service)
+	}
+	relaxUmask()
+	if files, err := (target.Target{}).Open(a.find, target.Silent()); err == nil {
+		defer files.Close()
+		check.Local = n.localStores(files)
+	}
+	signals := runner.Subscribe()
+	signals.Await()
+	return interrupt.Run(signals, check.Run)
+}
+
+// store returns the memory of this command and these lock names.
+func (n notifier) store(service *locks.Service, place ...string) alarm.Store {
+	names := slices.Sorted(slices.Values(n.opts.names))
+	return service.AlarmStore(slices.Concat([]string{n.opts.notify}, names, []string{""}, place)...)
+}
+
+// localStores returns alarm.Check.Local. Unusable settings name no service, so their alarm has a memory apart.
+func (n notifier) localStores(files *locks.Service) []alarm.Store {
+	ofSettings := n.store(files, lookup(n.settings.flags, "backend-file").value)
+	if n.jobs == nil {
+		return []alarm.Store{ofSettings}
+	}
+	return []alarm.Store{n.store(files, n.jobs.Limits().Address, n.namespace), ofSettings}
+}
+
+func (n notifier) serviceName() string {
+	switch {
+	case n.jobs == nil:
+		return "no usable lock service"
+	case n.namespace != "":
+		return n.jobs.Limits().Address + ", namespace " + n.namespace
+	}
+	return n.jobs.Limits().Address
+}
+
+// check is alarm.Check.Look.
+func (n notifier) check(ctx context.Context, failure error) status.Checked {
+	if n.jobs == nil {
+		return n.unchecked(n.unusable)
+	}
+	inspect := n.jobs.InspectPatiently
+	if backend.Retryable(failure) {
+		inspect = n.jobs.InspectOnce // the request for the lock has waited out the outage
+	}
+	look := func() status.Report { return n.look(ctx, n.opts, inspect, n.jobs.Limits(), n.namespace) }
+	first := look()
+	if first.Err != nil {
+		return n.unchecked(first.Err)
+	}
+	checked := n.checkTwice(first, look)
+	if none, ok := nothingToWatch(first, checked); ok {
+		checked.Findings = slices.Insert(checked.Findings, 0, none)
+	}
+	return checked
+}
+
+func (n notifier) unchecked(cause error) status.Checked {
+	e := n.explain("", cause)
+	f := status.Finding{Kind: status.Unchecked, Text: "the jobs cannot be checked: " + e.msg, Hints: status.Hints{Other: e.hint}}
+	return status.Checked{Findings: []status.Finding{f}}
+}
+
+// deliver runs the command. If that fails, it prints the message, which cron may still be able to mail.
+func (n notifier) deliver(ctx context.Context, message string) error {
+	message = secret.Hide(message, n.ui.Args...)
+	relaxed := syscall.Umask(relaxUmask())
+	defer syscall.Umask(relaxed)
+	command := alarm.Command{Text: n.opts.notify, Limit: alarm.DeliveryLimit, Stdout: n.stdout, Stderr: n.ui.Out}
+	err := command.Deliver(ctx, message)
+	if err == nil {
+		return nil
+	}
+	_, _ = io.WriteString(n.stdout, message) // the error below matters more
+	return &exitError{
+		code: 1, msg: fmt.Sprintf("the command of --notify did not deliver the message: %v", err),
+		hint: "the next check sends it again. To test the command: echo test | sh -c 'COMMAND'",
+	}
+}

@@ -1,0 +1,153 @@
+package alarm
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dlock/dlock/internal/locks/schedule"
+)
+
+var rarely = schedule.Every(days(3000))
+
+func contains(t *testing.T, text string, parts ...string) {
+	t.Helper()
+	for _, part := range parts {
+		if !strings.Contains(text, part) {
+			t.Errorf("%q is missing in:\n%s", part, text)
+		}
+	}
+}
+
+func TestThousandJobs(t *testing.T) {
+	for _, prefix := range []string{"job", strings.Repeat("<", 250)} {
+		simulate(t, func(f *fleet) {
+			name := func(i int) string { return fmt.Sprint(prefix, i) }
+			change := func(i, exitCode int, counts string) string {
+				f.runWith(name(i), rarely, exitCode)
+				f.pass(2*pause, nil)
+				return f.want(counts)
+			}
+			for i := range 999 {
+				f.runWith(name(i), rarely, 1)
+			}
+			message := change(999, 1, "1000 new alarms")
+			contains(t, message, "\nand 980 more locks")
+			if lines := strings.Count(message, "\n"); lines != 1+mostLocks+2 {
+				t.Errorf("%d lines", lines)
+			}
+			contains(t, change(1000, 1, "1 new alarm, 1000 alarms still open"), ")\n"+name(1000)+": failed")
+			contains(t, change(0, 0, "1 recovered, 1000 alarms still open"), ")\n"+name(0)+": recovered")
+			change(900, 0, "1 unnamed alarm ended, 999 alarms still open")
+
+			f.suspended = true
+			f.pass(2*pause, nil)
+			contains(t, f.want("1 new alarm, 999 alarms still open"), ")\nstuck: problem")
+		})
+	}
+}
+
+func TestKindsOfNews(t *testing.T) {
+	simulate(t, func(f *fleet) {
+		for range 2 {
+			f.run("~!job", "@hourly", 1)
+			f.pass(time.Hour, nil)
+		}
+		contains(t, f.want("1 new alarm"), "\n ~!job: failed", "\nhint: to repeat a run")
+		f.pass(time.Hour, nil)
+		contains(t, f.want("1 new alarm"), "job: missed", "dlock forget")
+		f.jobs.record("~!job").Text = nil
+		f.round()
+		f.want("1 no longer watched")
+
+		f.shared.text = nil
+		f.round()
+		f.want("now watching 1 job")
+	})
+}
+
+func TestOutageEndsNoAlarm(t *testing.T) {
+	simulate(t, func(f *fleet) {
+		f.runWith("job", rarely, 1)
+		f.pass(2*time.Hour, func(since time.Duration) { f.down = since > 0 && since < time.Hour })
+		f.want(append(times(4, "1 new alarm"), times(3, "1 recovered, 1 alarm still open")...)...)
+	})
+}
+
+func TestWithoutSharedMemory(t *testing.T) {
+	simulate(t, func(f *fleet) {
+		f.shared.readOnly = true
+		f.runWith("job", rarely, 1)
+		f.pass(time.Hour, nil)
+		f.want(times(3, "1 new alarm")...)
+
+		f.shared.readOnly = false
+		f.runWith("job", rarely, 0)
+		f.pass(time.Hour, nil)
+		f.want(times(3, "1 recovered")...)
+
+		f.down = true
+		f.local[0].readOnly = true
+		f.pass(4*pause, nil)
+		f.want(times(2+4, "1 new alarm")...)
+	})
+}
+
+func TestMemoryOutlivesQuietYears(t *testing.T) {
+	simulate(t, func(f *fleet) {
+		f.jobs.record("healthy").Text = nil
+		f.runWith("healthy", rarely, 0)
+		for range 5 {
+			time.Sleep(days(366))
+			f.round()
+		}
+		f.want()
+	})
+}
+
+func TestLateCheckLeavesTheMemoryAlone(t *testing.T) {
+	simulate(t, func(f *fleet) {
+		f.runWith("job", rarely, 1)
+		f.refuses = func() bool { // the check hangs in its delivery, and the others go on without the lock
+			f.refuses = func() bool { return false }
+			f.runWith("job", rarely, 0)
+			f.round()
+			f.dead = [3]bool{true, true}
+			return false
+		}
+		f.round()
+		f.want("1 recovered", "1 new alarm")
+		f.jobs.record("job").Text = nil
+		f.runWith("job", rarely, 1)
+		f.round()
+		f.want("1 new alarm")
+	})
+}
+
+func TestCommandIsStoppedWithItsChildren(t *testing.T) {
+	read, write, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer read.Close()
+	ctx, cancel := context.WithCancel(t.Context())
+	go func() {
+		_, _ = read.Read(make([]byte, 1))
+		cancel()
+	}()
+	const script = `(sleep 600 &); bash -c 'set -m; sleep 600 & echo; wait'; :` // an orphan, and a second process group
+	if err := (Command{Text: script, Limit: time.Minute, Stdout: write}).Deliver(ctx, ""); err == nil {
+		t.Error("it counts as delivered")
+	}
+	write.Close()
+	_ = read.SetReadDeadline(time.Now().Add(time.Minute))
+	if _, err := io.ReadAll(read); err != nil {
+		t.Errorf("a child still has the pipe: %v", err)
+	}
+	err = Command{Text: "sleep 600", Limit: 10 * time.Millisecond}.Deliver(t.Context(), "")
+	contains(t, fmt.Sprint(err), "stopped after 10ms")
+}

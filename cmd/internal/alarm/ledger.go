@@ -1,0 +1,68 @@
+package alarm
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+
+	"github.com/dlock/dlock/internal/locks/schedule"
+)
+
+// Store is a locks.AlarmStore.
+type Store interface {
+	Lock(context.Context) (unlock func(), err error)
+	Load(context.Context) (schedule.Alarms, error)
+	Swap(ctx context.Context, old, text json.RawMessage) (bool, error)
+}
+
+// ledger is a memory during the turn of this check.
+type ledger struct {
+	memory memory // at the beginning of the turn
+	now    seconds
+
+	place  Store
+	text   json.RawMessage // what this check has last read or written
+	unlock func()
+}
+
+// open waits for the turn, and reads the memory. Without a store, it returns nil.
+func open(ctx context.Context, store Store) (*ledger, error) {
+	if store == nil {
+		return nil, nil
+	}
+	unlock, err := store.Lock(ctx)
+	if err != nil {
+		return nil, err
+	}
+	stored, err := store.Load(ctx)
+	if err != nil {
+		unlock()
+		return nil, err
+	}
+	now := seconds(stored.Now.Unix())
+	return &ledger{memory: decode(stored.Text, now), now: now, place: store, text: stored.Text, unlock: unlock}, nil
+}
+
+func hasAlarms(ctx context.Context, store Store) bool {
+	stored, err := store.Load(ctx)
+	return err == nil && len(decode(stored.Text, 0).Open) > 0
+}
+
+// store reports false if another check has written meanwhile.
+func (l *ledger) store(ctx context.Context, m memory) (bool, error) {
+	text := m.encode()
+	if bytes.Equal(text, l.text) && !m.Marked { // a mark must prove that the memory can be written
+		return true, nil
+	}
+	swapped, err := l.place.Swap(ctx, l.text, text)
+	if swapped {
+		l.text = text
+	}
+	return swapped, err
+}
+
+func (l *ledger) close() {
+	if l != nil {
+		l.unlock()
+	}
+}

@@ -1,0 +1,186 @@
+package alarm
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dlock/dlock/cmd/internal/show/status"
+	"github.com/dlock/dlock/internal/locks/schedule"
+	"github.com/dlock/dlock/internal/stored"
+)
+
+// memory is what the checks have delivered. docs/development/formats.md describes its JSON.
+type memory struct {
+	Greeted  seconds `json:"greeted,omitempty"` // renewed now and then, so that the record does not expire
+	Reminded seconds `json:"reminded,omitempty"`
+	Marked   bool    `json:"marked,omitempty"` // a delivery has begun, and its outcome is unknown
+	Open     []entry `json:"open,omitempty"`
+	Rest     rest    `json:"rest,omitzero"`
+
+	unknown stored.Unknown
+}
+
+// topic is what one alarm is about. The jobs of a lock and its problems are apart, since they end by different rules.
+type topic struct {
+	Lock     string `json:"l,omitempty"`
+	Unsteady bool   `json:"u,omitempty"` // a problem or an outage, which may come and go
+}
+
+func topicOf(f status.Finding) topic {
+	return topic{f.Lock, f.Kind == status.Problem || f.Kind == status.Unchecked}
+}
+
+func (t topic) isOutage() bool { return t.Unsteady && t.Lock == "" }
+
+// entry is an alarm whose end has not been delivered.
+type entry struct {
+	topic
+	Kinds status.Kind `json:"k,omitempty"` // those that are no news
+	Since seconds     `json:"t,omitempty"` // the delivery of the alarm, or 0 if none has succeeded
+	Clear seconds     `json:"c,omitempty"` // if Unsteady: the first check that no longer found it
+
+	// Of a problem that only one host can see:
+	Witness Host    `json:"w,omitzero"`
+	Seen    seconds `json:"s,omitempty"`
+}
+
+// Host is the place of a check. It decides which processes the check can see.
+type Host struct {
+	Name  string `json:"h"`
+	PIDNS string `json:"n,omitempty"`
+}
+
+func (e entry) hasWitness() bool { return e.Witness != Host{} }
+
+// seconds is a Unix time on the clock of the service.
+type seconds int64
+
+func (s seconds) since(earlier seconds) time.Duration { return time.Duration(s-earlier) * time.Second }
+
+// rest stands for the alarms for which the record has no room.
+type rest struct {
+	Count  int    `json:"count"`
+	Digest string `json:"digest"`
+}
+
+// restOf returns the same value on all hosts, as long as the faults keep their kinds.
+func restOf(faults []fault) rest {
+	var lines []string
+	for _, f := range faults {
+		kinds := f.kinds()
+		if kinds&status.AnyFailure != 0 {
+			kinds |= status.AnyFailure
+		}
+		if !f.onlyHere() {
+			lines = append(lines, fmt.Sprintf("%d %s", kinds, f.Lock))
+		}
+	}
+	if len(lines) == 0 {
+		return rest{}
+	}
+	slices.Sort(lines)
+	sum := sha256.Sum256([]byte(strings.Join(lines, "\n")))
+	return rest{len(lines), hex.EncodeToString(sum[:8])}
+}
+
+// decode reads a memory. A damaged one counts as empty, which only repeats messages. Times in the future become now, so
+// that a clock that was set back delays nothing.
+func decode(text []byte, now seconds) (m memory) {
+	unknown, err := stored.Unmarshal(text, &m)
+	if err != nil {
+		return memory{}
+	}
+	m.unknown = unknown
+	m.Reminded = min(m.Reminded, now)
+	for i := range m.Open {
+		e := &m.Open[i]
+		e.Since = min(e.Since, now)
+		e.Clear = min(e.Clear, now)
+		e.Seen = min(e.Seen, now)
+	}
+	return m
+}
+
+func (m memory) encode() []byte {
+	text, _ := stored.Marshal(m, m.unknown) // numbers and strings cannot fail
+	return text
+}
+
+func (m memory) find(t topic) (entry, bool) {
+	if i := slices.IndexFunc(m.Open, func(e entry) bool { return e.topic == t }); i >= 0 {
+		return m.Open[i], true
+	}
+	return entry{topic: t}, false
+}
+
+// unlisted returns the faults without an entry.
+func (m memory) unlisted(faults []fault) []fault {
+	return slices.DeleteFunc(slices.Clone(faults), func(f fault) bool {
+		_, listed := m.find(f.topic)
+		return listed
+	})
+}
+
+// headSize is the room for the fields of a memory beside its entries, in bytes.
+const headSize = 160
+
+// with returns the memory with as many of these entries as fit. Unsteady ones come first, since they would keep changing a digest.
+func (m memory) with(entries []entry) memory {
+	rank := func(e entry) int {
+		switch {
+		case e.Lock == "":
+			return 0
+		case e.hasWitness():
+			return 1
+		case e.Unsteady:
+			return 2
+		}
+		return 3
+	}
+	m.Open = nil
+	room := schedule.AlarmRoom - headSize - len(m.unknown)
+	for _, e := range slices.SortedStableFunc(slices.Values(entries), func(a, b entry) int { return cmp.Compare(rank(a), rank(b)) }) {
+		text, _ := json.Marshal(e) // as in encode
+		if room -= len(text) + len(","); room < 0 {
+			break
+		}
+		m.Open = append(m.Open, e)
+	}
+	return m
+}
+
+// awaiting returns the memory with the topics of these entries added. Their findings still count as news, but their end
+// will be told.
+func (m memory) awaiting(entries []entry) memory {
+	all := slices.Clone(m.Open)
+	for _, e := range entries {
+		if _, listed := m.find(e.topic); !listed {
+			e.Kinds = 0
+			all = append(all, e)
+		}
+	}
+	return m.with(all)
+}
+
+// marked returns what to store during the delivery that leads to next.
+func (m memory) marked(next memory) memory {
+	undelivered := slices.Clone(next.Open)
+	for i := range undelivered {
+		undelivered[i].Since = 0
+	}
+	m.Marked = true
+	return m.awaiting(undelivered)
+}
+
+// onlyOutage returns what a local memory keeps once the shared one works again.
+func (m memory) onlyOutage() memory {
+	m.Open = slices.DeleteFunc(slices.Clone(m.Open), func(e entry) bool { return !e.isOutage() })
+	m.Rest = rest{}
+	return m
+}

@@ -1,0 +1,211 @@
+package alarm
+
+import (
+	"slices"
+	"time"
+
+	"github.com/dlock/dlock/cmd/internal/show/status"
+	"github.com/dlock/dlock/internal/locks/schedule"
+)
+
+const (
+	// calm is how long a problem or an outage must stay away.
+	calm = 15 * time.Minute
+	// reminderPause is a day, less the delay of cron.
+	reminderPause = 24*time.Hour - time.Minute
+	// witnessGone is the silence after which a host no longer counts as checking. It allows for an hourly check.
+	witnessGone = time.Hour + calm
+)
+
+// fault has the present findings of one topic.
+type fault struct {
+	topic
+	findings []status.Finding
+}
+
+func faultsOf(found []status.Finding) (faults []fault) {
+	for _, f := range found {
+		if len(faults) == 0 || faults[len(faults)-1].topic != topicOf(f) {
+			faults = append(faults, fault{topic: topicOf(f)})
+		}
+		last := &faults[len(faults)-1]
+		last.findings = append(last.findings, f)
+	}
+	return faults
+}
+
+func (f fault) kinds() (all status.Kind) {
+	for _, finding := range f.findings {
+		all |= finding.Kind
+	}
+	return all
+}
+
+func (f fault) onlyHere() bool { return f.findings[0].OnlyHere }
+
+// hasOtherKind reports whether a finding has none of the delivered kinds.
+func (f fault) hasOtherKind(delivered status.Kind) bool {
+	return slices.ContainsFunc(f.findings, func(finding status.Finding) bool { return finding.Kind&delivered == 0 })
+}
+
+// ending says why an alarm is over.
+type ending int
+
+const (
+	notEnded ending = iota
+	recovered
+	forgotten  // the lock service no longer knows the job
+	unobserved // no check looks at it any longer
+)
+
+type endedAlarm struct {
+	entry
+	how ending
+}
+
+// news is the content of a message.
+type news struct {
+	greeting bool
+	reminder bool
+	alarms   []fault
+	ended    []endedAlarm
+
+	// If the digest of a full record has changed:
+	changed   []fault // those without an entry. Any of them may be new
+	restGrown int     // negative if there are fewer
+
+	// These alone cause no message.
+	open      []fault
+	elsewhere []entry // problems that only another host can see
+}
+
+func (n news) isEmpty() bool {
+	return !n.greeting && !n.reminder && len(n.alarms)+len(n.ended)+len(n.changed) == 0 && n.restGrown == 0
+}
+
+// sight is what one check sees.
+type sight struct {
+	status.Checked
+	host Host
+	now  seconds
+}
+
+// seesJobs reports whether the lock service has answered.
+func (s sight) seesJobs() bool { return s.Jobs != nil }
+
+// compare returns what is new, and the memory after its delivery. It reads no clock and changes no argument.
+func (s sight) compare(old memory) (n news, next memory) {
+	faults := faultsOf(s.Findings)
+	remind := old.reminderDue(s.now)
+	var entries []entry
+	for _, e := range old.Open {
+		if old.Marked { // the last message may have told its end
+			e.Kinds = 0
+		}
+		if i := slices.IndexFunc(faults, func(f fault) bool { return f.topic == e.topic }); i >= 0 {
+			entries = append(entries, s.found(e, faults[i]))
+			continue
+		}
+		e, how := s.notFound(e, remind)
+		if how != notEnded {
+			n.ended = append(n.ended, endedAlarm{e, how})
+			continue
+		}
+		entries = append(entries, e)
+		if e.hasWitness() && e.Clear == 0 && s.seesJobs() {
+			n.elsewhere = append(n.elsewhere, e)
+		}
+	}
+	for _, f := range old.unlisted(faults) {
+		entries = append(entries, s.found(entry{topic: f.topic}, f))
+	}
+	next = old.with(entries)
+	next.Marked = false
+	if s.seesJobs() {
+		next.Rest = restOf(next.unlisted(faults))
+	}
+	s.classify(&n, faults, old, next)
+	n.reminder = (remind || old.Marked) && len(n.open)+len(n.elsewhere) > 0
+	if remind && len(faults)+len(n.elsewhere) > 0 {
+		next.Reminded = s.now
+	}
+	return n, next
+}
+
+// classify adds each fault to the alarms, the changed or the open ones.
+func (s sight) classify(n *news, faults []fault, old, next memory) {
+	wasFull := old.Rest.Count > 0 && s.seesJobs()
+	present := restOf(old.unlisted(faults))
+	if wasFull {
+		n.restGrown = present.Count - old.Rest.Count
+	}
+	for _, f := range faults {
+		e, listed := old.find(f.topic)
+		_, hasRoom := next.find(f.topic)
+		inDigest := wasFull && !listed && !f.onlyHere()
+		wouldRepeat := f.onlyHere() && !hasRoom // at each check, so it waits for the reminder
+		switch {
+		case inDigest && present != old.Rest:
+			n.changed = append(n.changed, f)
+		case inDigest, wouldRepeat, !f.hasOtherKind(e.Kinds):
+			n.open = append(n.open, f)
+		default:
+			n.alarms = append(n.alarms, f)
+		}
+	}
+}
+
+// found returns the entry of a fault that is present.
+func (s sight) found(e entry, f fault) entry {
+	e.Kinds |= f.kinds()
+	e.Clear = 0
+	if e.Since == 0 {
+		e.Since = s.now
+	}
+	if f.onlyHere() {
+		e.Witness = s.host
+		e.Seen = s.now
+	}
+	return e
+}
+
+// notFound decides about an alarm for which this check has no finding.
+func (s sight) notFound(e entry, remind bool) (entry, ending) {
+	ofOtherHost := e.hasWitness() && e.Witness != s.host
+	isOwnJob := !e.Unsteady && slices.Contains(s.Own, e.Lock) && s.Jobs[e.Lock] == 0
+	switch {
+	case !e.isOutage() && !s.seesJobs():
+		return e, notEnded
+	case ofOtherHost, isOwnJob:
+		if remind && s.now.since(e.Seen) >= witnessGone {
+			return e, unobserved
+		}
+		return e, notEnded
+	case e.Unsteady && e.Clear == 0:
+		e.Clear = s.now
+		return e, notEnded
+	case e.Unsteady && s.now.since(e.Clear) < calm:
+		return e, notEnded
+	case e.Unsteady, e.Lock == "":
+		return e, recovered
+	case slices.ContainsFunc(s.Findings, func(f status.Finding) bool { return f.Lock == e.Lock }):
+		return e, notEnded // its problem may hide the job
+	case s.Jobs[e.Lock] == 0:
+		return e, forgotten
+	}
+	return e, recovered
+}
+
+// reminderDue reports whether a day has passed since the last reminder and since the oldest alarm.
+func (m memory) reminderDue(now seconds) bool {
+	return slices.ContainsFunc(m.Open, func(e entry) bool { return now.since(max(m.Reminded, e.Since)) >= reminderPause })
+}
+
+// greet reports whether the memory has had no greeting, and notes one.
+func (m *memory) greet(now seconds) (first bool) {
+	first = m.Greeted == 0
+	if first || now.since(m.Greeted) >= schedule.AlarmLifetime/2 {
+		m.Greeted = now
+	}
+	return first
+}

@@ -1,0 +1,122 @@
+package status
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/locks/schedule"
+)
+
+// jobFinding describes a job that has a bad result or fails repeatedly.
+func (r Report) jobFinding(s backend.Status, job schedule.Health, suggest Suggester) Finding {
+	result, forget := resultOfJob(job), suggest("forget", s.Name)
+	f := Finding{Lock: s.Name, Kind: result.kind(), Ago: job.Events[0].Ago, Hints: r.hints(s, job, forget)}
+	if job.Overdue {
+		f.Ago = -job.In
+	}
+	if job.FailsRepeatedly() && result != resultMissed {
+		f.Kind = AnyFailure // so it is one fault, however the last run has ended
+	}
+	word := string(result)
+	if !result.bad() {
+		word = "failed repeatedly"
+	}
+	f.Text = fmt.Sprintf("%s (%s): %s", word, scheduleOf(job), strings.Join(r.troubles(s, job), "; "))
+	if job.Last == nil {
+		f.Text += "; if it is a mistake: " + forget
+	}
+	return f
+}
+
+func (r Report) hints(s backend.Status, job schedule.Health, forget string) (h Hints) {
+	if (job.Failed() || job.Overdue) && !job.Running {
+		h.Repeat = `to repeat a run, paste its command from the crontab, and put --retry-failed after "dlock run"`
+	}
+	absent := job.Overdue && len(r.obstacles(s, job)) == 0 // no host has tried to start it
+	if absent {
+		h.Removed = "if you have removed the job, end its alarm: " + forget
+	}
+	if job.Cron == "" {
+		return h
+	}
+	if absent {
+		h.Edited = "if you have changed the schedule, run the line with the new --cron once by hand, which stores it"
+	}
+	if job.Gap != nil || (absent && startedLate(job)) {
+		h.Late = "if the job starts, but late, compare the crontab with --cron, cron's time zone with --time-zone, and the delay with --max-late"
+	}
+	return h
+}
+
+// startedLate reports whether the last start of a job has ended a gap.
+func startedLate(job schedule.Health) bool {
+	return job.Last != nil && slices.ContainsFunc(job.Events, func(e schedule.Event) bool {
+		return e.Kind == schedule.Missed && e.EndedAgo-job.Last.Ago < time.Second
+	})
+}
+
+// troubles says why a job has a bad result.
+func (r Report) troubles(s backend.Status, job schedule.Health) (parts []string) {
+	switch {
+	case job.Overdue && job.Cron != "":
+		parts = append(parts, "no run has started for "+r.scheduled(job, job.Due))
+	case job.Overdue:
+		parts = append(parts, "a whole period had no run")
+	case job.Gap != nil:
+		parts = r.describeGap(job)
+	}
+	parts = append(parts, r.obstacles(s, job)...)
+	if job.FailsRepeatedly() {
+		parts = append(parts, r.describeFailures(job))
+	}
+	switch {
+	case job.Last == nil:
+		parts = append(parts, "it has never run")
+	case job.Ended != nil:
+		parts = append(parts, "last run "+r.describeRun(*job.Ended))
+	}
+	return parts
+}
+
+func (r Report) describeFailures(job schedule.Health) string {
+	return fmt.Sprintf("runs failed at %s and %s", r.clock(job.Failures[1]), r.clock(job.Failures[0]))
+}
+
+// describeGap says when a job had no run, and why, if the history still tells.
+func (r Report) describeGap(job schedule.Health) []string {
+	gap := *job.Gap
+	what := "a whole period had no run before " + r.clock(gap.EndedAgo)
+	if !gap.Due.IsZero() {
+		what = fmt.Sprintf("no run started from %s until %s", r.scheduled(job, gap.Due), r.clock(gap.EndedAgo))
+	}
+	for _, e := range job.Events {
+		switch {
+		case e.Kind == schedule.Missed || e.Ago <= gap.EndedAgo:
+		case e.Kind == schedule.Ran:
+			return []string{what}
+		default:
+			return []string{what, r.describeEvent(e)}
+		}
+	}
+	return []string{what}
+}
+
+// obstacles returns what is known to keep a job from starting.
+func (r Report) obstacles(s backend.Status, job schedule.Health) (parts []string) {
+	if start := job.Unstarted; start != nil {
+		parts = append(parts, fmt.Sprintf("could not start at %s: %s", r.describeStart(*start), whyUnstarted(*start)))
+	}
+	if job.Overdue && job.Running {
+		return append(parts, "its run from "+r.describeStart(*job.Last)+" has not ended")
+	}
+	if job.Blocked {
+		parts = append(parts, "a start at "+r.describeStart(*job.Refused)+" found a lock busy")
+	}
+	if job.Overdue && len(s.Holders) > 0 {
+		parts = append(parts, "the lock is "+DescribeHolders(s.Holders, 0))
+	}
+	return parts
+}

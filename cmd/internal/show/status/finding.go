@@ -1,0 +1,74 @@
+package status
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/dlock/dlock/cmd/internal/show/terminal"
+	"github.com/dlock/dlock/internal/text"
+)
+
+// Kind is a set of kinds of findings. dlock inspect --notify stores these bits, so add new ones at the end.
+type Kind uint16
+
+// The kinds of findings.
+const (
+	Failed Kind = 1 << iota
+	TimedOut
+	Crashed
+	Missed
+	UnknownName
+	Problem
+	NoJob     // there is no job to watch
+	Unchecked // the lock service fails, or its settings are unusable
+
+	AnyFailure = Failed | TimedOut | Crashed
+)
+
+// Finding is something that needs a person.
+type Finding struct {
+	Lock     string // empty if it concerns the whole check
+	Text     string
+	Kind     Kind
+	Ago      time.Duration // since the run or the missed time, or 0
+	OnlyHere bool          // other hosts cannot see this problem
+	Hints    Hints
+}
+
+// Hints say what to do about a finding. Those that do not apply are empty.
+type Hints struct{ Repeat, Late, Edited, Removed, Other string }
+
+// Line returns the finding as one line of printable text.
+func (f Finding) Line() string {
+	if f.Lock == "" {
+		return text.Safe(f.Text)
+	}
+	return text.Safe(f.Lock + ": " + f.Text)
+}
+
+// HintsOf returns each hint once, as the first finding that needs it has worded it.
+func HintsOf(found []Finding) (hints []string) {
+	given := map[int]bool{}
+	for _, f := range found {
+		for i, hint := range []string{f.Hints.Repeat, f.Hints.Late, f.Hints.Edited, f.Hints.Removed, f.Hints.Other} {
+			if hint != "" && !given[i] {
+				given[i] = true
+				hints = append(hints, hint)
+			}
+		}
+	}
+	return hints
+}
+
+// WriteFindings writes one line per finding, which a narrow terminal wraps between words.
+func WriteFindings(out io.Writer, sc terminal.Screen, found []Finding) error {
+	w := bufio.NewWriter(out)
+	for _, f := range found {
+		for _, line := range sc.Wrap("", f.Line(), 2) {
+			fmt.Fprintln(w, line)
+		}
+	}
+	return w.Flush()
+}

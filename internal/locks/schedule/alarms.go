@@ -1,0 +1,59 @@
+package schedule
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"strings"
+	"time"
+
+	"github.com/dlock/dlock/backend"
+)
+
+// The checks of dlock inspect --notify take turns under a lock, whose record remembers what they have delivered.
+const (
+	alarmPrefix = "dlock-notify-"
+	alarmDigits = 16
+
+	// AlarmRoom is the size of the longest text that SwapAlarms stores. The rest is for the other fields of the record.
+	AlarmRoom = backend.MaxPeriodSize - 256
+	// AlarmLifetime is how long a service keeps that text after a write.
+	AlarmLifetime = 800 * day
+)
+
+// AlarmLock returns the name of such a lock. It does not reveal the words, which may contain a secret.
+func AlarmLock(words ...string) string {
+	sum := sha256.Sum256([]byte(strings.Join(words, "\x00")))
+	return alarmPrefix + hex.EncodeToString(sum[:alarmDigits/2])
+}
+
+// IsAlarmLock reports whether AlarmLock may have returned this name.
+func IsAlarmLock(name string) bool {
+	digits, ok := strings.CutPrefix(name, alarmPrefix)
+	return ok && len(digits) == alarmDigits && strings.Trim(digits, "0123456789abcdef") == ""
+}
+
+// Alarms is what such a lock remembers.
+type Alarms struct {
+	Text json.RawMessage // nil if nothing is stored
+	Now  time.Time       // on the clock of the service
+}
+
+// LoadAlarms reads the record with a single try.
+func LoadAlarms(ctx context.Context, store backend.PeriodStore, name string) (Alarms, error) {
+	stored, rec, err := place{store, name}.load(ctx)
+	return Alarms{rec.Alarms, stored.Now}, err
+}
+
+// SwapAlarms stores text with a single try. It reports false if another check has replaced old. A try whose answer was lost
+// may be repeated.
+func SwapAlarms(ctx context.Context, store backend.PeriodStore, name string, old, text json.RawMessage) (swapped bool, err error) {
+	err = place{store, name}.updateOnce(ctx, func(rec *record, _ time.Time) (bool, error) {
+		swapped = bytes.Equal(rec.Alarms, old) || bytes.Equal(rec.Alarms, text)
+		rec.Alarms = text
+		return swapped, nil
+	})
+	return swapped, err
+}
