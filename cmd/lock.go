@@ -77,6 +77,8 @@ func (a *app) take(service *locks.Service, plan locks.Plan, f *lockFlags, signal
 			a.settings.explainFileInUse(e)
 		case e.outcome == outcomeBusy && plan.Periodic():
 			return nil, a.refused(plan.Requests[0].Name, attempt, failed.Err, *e, signals)
+		case e.code == exitLost && plan.Periodic():
+			e.refusal = yielded(attempt, failed.Err, signals)
 		}
 		return nil, a.named(failed.Request.Name, e)
 	case errors.Is(err, locks.ErrNoMinHold):

@@ -8,13 +8,15 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/dlock/dlock/cmd/internal/show/status"
 	"github.com/dlock/dlock/internal/locks/schedule"
 	"github.com/dlock/dlock/internal/text"
 )
 
 // oncePerFlags are the flags of a periodic job.
 type oncePerFlags struct {
-	cron    string
+	crons   []string
+	cron    string   // the last of them
 	maxLate duration // 0 for the default
 	period  string
 	zone    string
@@ -27,11 +29,11 @@ type oncePerFlags struct {
 
 func (f *oncePerFlags) addFlags(c *cobra.Command) {
 	flags := c.Flags()
-	flags.StringVar(&f.cron, "cron", "", "run on only one host at each time of the cron schedule `EXPR`. Does not wait for a busy lock, unless you add --wait")
+	flags.StringArrayVar(&f.crons, "cron", nil, "run on only one host at each time of the cron schedule `EXPR`. Waits only seconds for a busy lock, unless you add --wait")
 	flags.Var(&f.maxLate, "max-late", "with --cron: report the job as missed if it has not started `D` after its time, plus --wait (default "+text.Exact(defaultMaxLate)+")")
 	flags.StringVar(&f.period, "once-per", "", "run once per `PERIOD` on all hosts together, and skip other starts: hour, day, week or month. "+
 		"A duration counts from the last start, less 10 %: 1h allows a run after 54m")
-	flags.StringVar(&f.zone, "time-zone", "", "`ZONE` of --cron or --once-per, such as Europe/Berlin (default: that of this host; with --aligned, UTC)")
+	flags.StringVar(&f.zone, "time-zone", "", "`ZONE` of --cron or --once-per, such as Europe/Berlin (default: $TZ or that of this host; with --aligned, UTC)")
 	flags.BoolVar(&f.aligned, "aligned", false, "with a duration for --once-per: use fixed windows, counted from the Unix epoch")
 	flags.Var(&f.offset, "period-offset", "begin each calendar or aligned period later by `D`; with 12h, a day begins at noon")
 	flags.BoolVar(&f.options.RetryFailed, "retry-failed", false, "with --cron or --once-per: run again if the run has failed, crashed or was stopped")
@@ -54,13 +56,14 @@ func (f *oncePerFlags) check(flags flagSet, wait duration) (err error) {
 	f.shifted = flags.Changed("period-offset")
 	switch {
 	case flags.Changed("cron"):
+		f.cron = f.crons[len(f.crons)-1]
 		f.options.Period, err = f.parseCron(flags, wait)
 	case flags.Changed("max-late"):
 		err = usageError("--max-late needs --cron")
 	case flags.Changed("once-per"):
 		f.options.Period, err = f.parse(flags.Changed("time-zone"))
 	case f.options.RetryFailed:
-		err = usageError("--retry-failed needs --once-per or --cron")
+		err = &exitError{code: exitUsage, msg: "--retry-failed needs --once-per or --cron", hint: status.RepeatHint}
 	case f.aligned:
 		err = usageError("--aligned needs --once-per")
 	case flags.Changed("time-zone"):
@@ -96,7 +99,7 @@ func (f *oncePerFlags) loadZone() (*time.Location, error) {
 	zone, err := time.LoadLocation(f.zone)
 	if err != nil || f.zone == "" {
 		return nil, &exitError{
-			code: exitUsage, msg: fmt.Sprintf("unknown --time-zone %q: use a name such as UTC or Europe/Berlin", f.zone),
+			code: exitUsage, msg: fmt.Sprintf("unknown --time-zone %q: use a name such as UTC or Europe/Berlin. Upper and lower case matter", f.zone),
 			hint: "list the names: timedatectl list-timezones",
 		}
 	}

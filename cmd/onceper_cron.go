@@ -99,6 +99,7 @@ func (a *app) explainCronSkip(o *runOptions, summary *runSummary, by *schedule.S
 	case startedTwice && !a.ui.Terminal:
 		msg += "; if cron has started both, its times differ from --cron"
 	}
+	msg += o.oncePer.remarkOnTZ()
 	summary.Message = msg
 	a.printCronSkip(o.name, msg, startedTwice || (!by.Running && !by.Succeeded()))
 	if a.ui.Terminal && !by.Running {
@@ -120,11 +121,19 @@ func (a *app) printCronSkip(name, msg string, needsAttention bool) {
 // excuseBusy turns a busy lock into a skip, if this time of --cron has its run or the previous run overruns briefly.
 func (a *app) excuseBusy(o *runOptions, summary *runSummary, busy *exitError) error {
 	switch r := busy.refusal; {
+	case r.Yielded:
+		summary.Message = "skipped, since another start runs the job for this time"
+		a.printCronSkip(o.name, summary.Message, false)
+		return &exitError{code: int(o.skippedCode), outcome: outcomeSkipped}
 	case r.Overrun:
 		summary.Message = "skipped, since the previous run is still going; " + busy.msg
 		a.printCronSkip(o.name, summary.Message, false)
 	case r.Started == nil:
 		busy.urgent = busy.urgent || a.ui.Terminal || a.ui.CI
+		if !busy.urgent && !a.ui.Verbose { // another start has said it, and a pause would flood cron's mail
+			summary.Message = busy.msg
+			busy.msg = ""
+		}
 		return busy
 	case r.Started.Running:
 		a.explainCronSkip(o, summary, r.Started)

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"strings"
 	"time"
 
 	"github.com/dlock/dlock/cmd/internal/job/interrupt"
@@ -16,14 +14,16 @@ import (
 	"github.com/dlock/dlock/runner"
 )
 
-// warnCronZone warns if cron starts the job by another clock than its periods follow. Summer time then costs it a run.
-func (a *app) warnCronZone(o *runOptions) {
-	name := strings.TrimPrefix(os.Getenv("CRON_TZ"), ":")
-	if name == "" || !o.oncePer.set() || o.oncePer.zone != "" {
+// warnOfSchedule warns of a line that starts the job at other times than dlock expects.
+func (a *app) warnOfSchedule(o *runOptions) {
+	if !o.oncePer.set() {
 		return
 	}
-	if zone, err := time.LoadLocation(name); err == nil && o.oncePer.options.Period.DiffersIn(zone, time.Now()) {
-		a.ui.Warn(o.name, "%s does not follow CRON_TZ, which can cost a run; add --time-zone %s", o.oncePer.flag(), text.ShellQuote(name))
+	if len(o.oncePer.crons) > 1 {
+		a.ui.Warn(o.name, "only the last --cron counts. %s", secondLineRemedy(o.name))
+	}
+	if warning := o.oncePer.zoneWarning(time.Now(), schedule.SystemZone); warning != "" {
+		a.ui.Warn(o.name, "%s", warning)
 	}
 }
 
@@ -102,4 +102,17 @@ func (a *app) refused(name string, attempt *locks.Attempt, cause error, busy exi
 	}
 	busy.urgent = r.Warn
 	return &busy
+}
+
+// yielded returns why a start that was superseded counts as skipped, or nil if it stays an error.
+func yielded(attempt *locks.Attempt, cause error, signals *runner.Signals) *schedule.Refusal {
+	var r schedule.Refusal
+	err := interrupt.Run(signals, func(ctx context.Context) (err error) {
+		r, err = attempt.Yield(ctx, cause)
+		return err
+	})
+	if err != nil || !r.Yielded {
+		return nil
+	}
+	return &r
 }

@@ -12,7 +12,7 @@ import (
 )
 
 // findCommand returns the path of the command. With --cron, a script without its interpreter must not take the lock, since
-// the hosts that could run it would find the lock busy, and give up.
+// hosts with 0.5.0 would find the lock busy, and give up although they could run it.
 func (o *runOptions) findCommand() (string, error) {
 	path, err := runner.Find(o.command[0])
 	if err != nil || o.oncePer.cron == "" || !o.noWait {

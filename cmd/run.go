@@ -74,7 +74,7 @@ func (a *app) run(o *runOptions, summary *runSummary) error {
 		return a.unfound(o, line, err)
 	}
 	line.WarnMissingName(a.ui)
-	a.warnCronZone(o)
+	a.warnOfSchedule(o)
 	command := session.Job{Path: path, Command: o.command, Env: os.Environ()} // it keeps the variables of its CI step
 	followJobToken(a.ui, o.jobToken(a.settings))
 	service, t, err := a.service()

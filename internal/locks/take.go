@@ -75,7 +75,11 @@ func (a *Attempt) Take(ctx context.Context) ([]Lock, error) {
 		} else if locks != nil {
 			return locks, nil
 		}
-		if locks, err = a.takeOnce(ctx); !a.startsOver(ctx, err, answered) {
+		locks, err = a.takeOnce(ctx)
+		if err != nil && a.plan.Periodic() {
+			locks, err = a.awaitNewHolder(ctx, err)
+		}
+		if !a.startsOver(ctx, err, answered) {
 			return locks, err
 		}
 	}

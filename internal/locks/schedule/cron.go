@@ -36,6 +36,15 @@ func Cron(text string, zone *time.Location, late time.Duration) (Period, error) 
 	return p, nil
 }
 
+// IsCron reports whether Cron has returned the period.
+func (p Period) IsCron() bool { return p.cron != nil }
+
+// Fits reports whether t lies in the minute of a scheduled time, so that cron may have made a start at t.
+func (p Period) Fits(t time.Time) bool {
+	from, _ := p.window(t)
+	return t.Sub(from) < time.Minute
+}
+
 // cronWindow returns the last scheduled time up to t, and the first one after it. As in Debian's cron, a fixed time is due
 // when the clock first reaches or passes it. Any other is due whenever the clock shows it.
 func (p Period) cronWindow(t time.Time) (from, to time.Time) {

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode"
 )
 
 // maxExpression limits the bytes of an expression, since each start stores it. A list of all 60 minutes fits.
@@ -62,6 +63,8 @@ func splitExpression(text string) ([]string, error) {
 		return strings.Fields(shorthands[lower]), nil
 	case lower == "@reboot":
 		return nil, ErrReboot
+	case strings.ContainsFunc(text, isTypographic):
+		return nil, errors.New("it has a quote or a dash from a word processor; type ' around it, and - in ranges")
 	case strings.HasPrefix(lower, "@"):
 		return nil, errors.New("use @hourly, @daily, @weekly, @monthly, @yearly, or five fields")
 	case strings.Contains(lower, "tz="):
@@ -72,6 +75,10 @@ func splitExpression(text string) ([]string, error) {
 		return nil, errors.New("it needs five fields inside one pair of quotes")
 	}
 	return words, nil
+}
+
+func isTypographic(r rune) bool {
+	return r > unicode.MaxASCII && unicode.In(r, unicode.Quotation_Mark, unicode.Dash)
 }
 
 // field describes one of the five fields.
@@ -122,9 +129,17 @@ func (f field) parseRange(span string) (from, to int, err error) {
 		return from, from, err
 	}
 	if to, err = f.parseValue(last); err == nil && to < from {
-		err = fmt.Errorf("the range %s runs backwards; write %d-%d,%d-%d here and in the crontab", span, from, f.last, f.first, to)
+		err = fmt.Errorf("the range %s runs backwards; write %s here and in the crontab", span, f.forwards(from, to))
 	}
 	return from, to, err
+}
+
+// forwards returns the list for a range that passes the end of the field.
+func (f field) forwards(from, to int) string {
+	if endsOnSunday := f.last == 7 && to == 0; endsOnSunday {
+		return fmt.Sprintf("%d-7", from)
+	}
+	return fmt.Sprintf("%d-%d,%d-%d", from, f.last, f.first, to)
 }
 
 func (f field) parseValue(text string) (int, error) {

@@ -1,7 +1,6 @@
 package schedule
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"strings"
@@ -206,48 +205,4 @@ func TestFullRecord(t *testing.T) {
 			}
 		}
 	}
-}
-
-func TestRefusalWaitsForTheHoldersStart(t *testing.T) {
-	a := attempt{Options: Options{Period: calendar("day", time.UTC)}, asked: monday}
-	twin := backend.Holder{Owner: backend.Owner{Kind: backend.Run}, Mode: backend.Mode{Kind: backend.Exclusive}}
-	nameless := backend.Holder{Owner: backend.Owner{Kind: backend.Foreign}, Held: -1}
-	hung := twin
-	hung.Held = day
-	for name, c := range map[string]struct {
-		holder      backend.Holder
-		claims      time.Duration // when the holder's start becomes visible
-		warn        bool
-		least, most time.Duration
-	}{
-		"a slow host":    {twin, 3 * time.Second, false, 3 * time.Second, claimDelay},
-		"no owner yet":   {nameless, time.Second, false, time.Second, 2 * time.Second},
-		"another job":    {twin, day, true, claimDelay, claimDelay + time.Second},
-		"an earlier run": {hung, day, true, 0, 0},
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			claimed, s := &service{}, &service{tokens: 1}
-			claimed.mustRun(t, a)
-			began, job := time.Now(), s.job(a)
-			job.store = lateStore{s, claimed, began.Add(c.claims)}
-			r, err := job.Refuse(t.Context(), []backend.Holder{c.holder})
-			if took := time.Since(began); err != nil || r.Warn != c.warn || (r.Started == nil) != c.warn || took < c.least || took > c.most {
-				t.Errorf("%s: %+v, %v after %v", name, r, err, took)
-			}
-		})
-	}
-}
-
-// lateStore shows the record of another service from a certain time on.
-type lateStore struct {
-	*service
-	later *service
-	from  time.Time
-}
-
-func (s lateStore) LoadPeriod(context.Context, string) (backend.PeriodRecord, error) {
-	if time.Now().Before(s.from) {
-		return s.PeriodRecord, nil
-	}
-	return s.later.PeriodRecord, nil
 }

@@ -8,13 +8,12 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/contend"
+	"github.com/dlock/dlock/internal/backoff"
 )
 
 const (
-	// claimDelay is how long a refused start waits for a holder to record its own start.
-	claimDelay = 4 * time.Second
-	// newHolder is the age up to which a holder may still be about to do that.
-	newHolder = 15 * time.Second
+	// settled is the age from which a start is no longer taken back because its command cannot be executed.
+	settled = time.Second
 
 	// A job with short periods warns of its first refused periods, and then once per warningPause.
 	firstWarnings = 3
@@ -25,41 +24,71 @@ const (
 type Refusal struct {
 	Started *Skip // the run of this period, or nil if it has none
 	Overrun bool  // with --cron: the previous run is still going, and the job does not count as missed yet
+	Yielded bool  // with --cron and --supersede: another start runs the job for this time
 	Warn    bool  // the period may have no run, and no other start has said so
 }
 
 // Refuse looks at the period of a job that did not get its locks because of these holders. If the period has no run, it
 // stores the refused start. After an error, the result still says whether to warn.
-func (j *Job) Refuse(ctx context.Context, holders []backend.Holder) (Refusal, error) {
-	patient := len(holders) == 0 || slices.ContainsFunc(holders, mayClaim)
-	began, id := time.Now(), rand.Text()[:4]
-	for pause := 50 * time.Millisecond; ; pause = min(2*pause, 500*time.Millisecond) {
-		final := !patient || time.Since(began) >= claimDelay
-		var refusal Refusal
-		err := j.update(ctx, j.limit, func(rec *record, r request) error {
-			running, err := j.runningStart(ctx, *rec, r, holders)
-			if err == nil {
-				refusal, err = rec.refuse(r, running)
-			}
-			if final && err == nil && refusal == (Refusal{}) {
-				refusal.Warn = rec.noteRefusal(r, id)
-			}
-			return err
+func (j *Job) Refuse(ctx context.Context, holders []backend.Holder) (refusal Refusal, err error) {
+	id := rand.Text()[:4]
+	err = j.update(ctx, j.limit, func(rec *record, r request) error {
+		running, err := j.runningStart(ctx, *rec, r, holders)
+		if err == nil {
+			refusal, err = rec.refuse(r, running)
+		}
+		if err == nil && refusal == (Refusal{}) {
+			refusal.Warn = rec.noteRefusal(r, id)
+		}
+		return err
+	})
+	if refusal.Started != nil {
+		refusal.Started.Rescheduled = refusal.Started.Rescheduled && err == nil
+		return refusal, nil
+	}
+	if err != nil {
+		return Refusal{Warn: true}, err
+	}
+	return refusal, nil
+}
+
+// AwaitRun reports whether the job's period gets its run within limit. It only reads, and leaves errors to Refuse.
+func (j *Job) AwaitRun(ctx context.Context, limit time.Duration) (found bool) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	for pauses := backoff.New(50*time.Millisecond, 500*time.Millisecond); ; {
+		_ = j.update(ctx, limit, func(rec *record, r request) error {
+			found = r.hasRun(rec.Starts)
+			return nil
 		})
-		if refusal.Started != nil {
-			refusal.Started.Rescheduled = refusal.Started.Rescheduled && err == nil
-			return refusal, nil
-		}
-		if err != nil {
-			return Refusal{Warn: true}, err
-		}
-		if final || refusal.Overrun {
-			return refusal, nil
-		}
-		if err := contend.Sleep(ctx, pause); err != nil {
-			return Refusal{Warn: true}, err
+		if found || contend.Sleep(ctx, pauses.Next()) != nil {
+			return found
 		}
 	}
+}
+
+// hasRun reports whether r has nothing to gain from the lock.
+func (r request) hasRun(starts []start) bool {
+	s, _ := r.runOfPeriod(starts)
+	if s == nil || r.Cron == "" {
+		return s != nil
+	}
+	return r.usedUpBy(*s) && (s.Result != nil || r.Started.Sub(s.Started) >= settled)
+}
+
+// Yield says whether a start with --cron counts as skipped after a newer run with --supersede has made it give up. It does if
+// its time has a run, or if the newer run is of the same job and belongs to the same time.
+func (j *Job) Yield(ctx context.Context, toSameJob bool) (refusal Refusal, err error) {
+	err = j.update(ctx, j.limit, func(rec *record, r request) error {
+		usedBy, err := r.runOfPeriod(rec.Starts)
+		if usedBy != nil {
+			refusal.Started = rec.skip(r, *usedBy)
+		}
+		sameTime := r.contains(r.hostTime(millis(rec.Newest.Asked).time()))
+		refusal.Yielded = usedBy != nil || (toSameJob && sameTime)
+		return err
+	})
+	return refusal, err
 }
 
 // runningStart returns the newest start of a job with --cron, if its run has kept r from the lock. The holders do not always
@@ -122,13 +151,6 @@ func (rec *record) refuse(r request, running *start) (Refusal, error) {
 		rec.add(e)
 	}
 	return Refusal{Overrun: true}, nil
-}
-
-// mayClaim reports whether a holder may be the same job on another host, which has not recorded its start yet. On some
-// services, a new holder looks foreign until it has described itself.
-func mayClaim(h backend.Holder) bool {
-	isRun := h.Owner.Kind == backend.Run && !h.Owner.Watched && h.Mode.Kind == backend.Exclusive
-	return (isRun || h.Owner.Kind == backend.Foreign) && h.Held < newHolder
 }
 
 // runOfPeriod returns the start that has used up the period of r, or that will do so if it succeeds.

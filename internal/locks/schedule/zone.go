@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// HostZone returns the time zone that cron and date use. Unlike time.Local, it understands a rule in TZ, such as
+// HostZone returns the time zone that date(1) uses. Unlike time.Local, it understands a rule in TZ, such as
 // CET-1CEST,M3.5.0,M10.5.0/3.
 func HostZone() *time.Location {
 	if time.Local.String() == "UTC" { // also if TZ names no file
@@ -15,6 +15,19 @@ func HostZone() *time.Location {
 		}
 	}
 	return time.Local
+}
+
+// SystemZone returns the zone of this host, whatever TZ says. Its name is empty if /etc/localtime is not a link.
+func SystemZone() *time.Location {
+	const path = "/etc/localtime"
+	data, _ := os.ReadFile(path) // without the file, a host has UTC
+	link, _ := os.Readlink(path)
+	_, name, _ := strings.Cut(link, "zoneinfo/")
+	zone, err := time.LoadLocationFromTZData(name, data)
+	if err != nil {
+		return time.UTC
+	}
+	return zone
 }
 
 // zoneOfRule lets package time parse the rule. It does so only at the end of a zone file (RFC 8536), where the rule covers

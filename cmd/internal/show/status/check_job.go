@@ -10,6 +10,9 @@ import (
 	"github.com/dlock/dlock/internal/locks/schedule"
 )
 
+// RepeatHint says how to repeat the run of a periodic job. Only the crontab knows its whole command.
+const RepeatHint = `to repeat a run, paste its command from the crontab, and put --retry-failed after "dlock run"`
+
 // jobFinding describes a job that has a bad result or fails repeatedly.
 func (r Report) jobFinding(s backend.Status, job schedule.Health, suggest Suggester) Finding {
 	result, forget := resultOfJob(job), suggest("forget", s.Name)
@@ -33,7 +36,7 @@ func (r Report) jobFinding(s backend.Status, job schedule.Health, suggest Sugges
 
 func (r Report) hints(s backend.Status, job schedule.Health, forget string) (h Hints) {
 	if (job.Failed() || job.Overdue) && !job.Running {
-		h.Repeat = `to repeat a run, paste its command from the crontab, and put --retry-failed after "dlock run"`
+		h.Repeat = RepeatHint
 	}
 	absent := job.Overdue && len(r.obstacles(s, job)) == 0 // no host has tried to start it
 	if absent {

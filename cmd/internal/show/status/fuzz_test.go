@@ -42,7 +42,7 @@ func FuzzInspect(f *testing.F) {
 		for what, print := range map[string]func(io.Writer) error{
 			"table":      func(w io.Writer) error { return r.WriteTable(w, sc) },
 			"details":    func(w io.Writer) error { return r.WriteDetails(w, sc) },
-			"check":      func(w io.Writer) error { return WriteFindings(w, sc, r.Check()) },
+			"check":      func(w io.Writer) error { return WriteFindings(w, sc, r.Check(suggest).Findings) },
 			"prometheus": func(w io.Writer) error { return r.WritePrometheus(w) },
 			"json":       func(w io.Writer) error { return r.WriteJSON(w, true) },
 			"json line":  func(w io.Writer) error { return r.WriteJSON(w, false) },

@@ -1,0 +1,74 @@
+package locks
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/locks/acquire"
+)
+
+const (
+	// newHolder is the age up to which a holder may be the same periodic job on another host, before it has recorded its start.
+	newHolder = 15 * time.Second
+	// newHolderWait is how long a start gives such a holder.
+	newHolderWait = 4 * time.Second
+)
+
+// isNew reports whether a process has just taken the lock. On some services, it looks foreign until it has described itself.
+func isNew(h backend.Holder) bool { return h.Owner.Kind != backend.Detached && h.Held < newHolder }
+
+func mayBeSameJob(h backend.Holder) bool {
+	isJob := !h.Owner.Watched && h.Mode.Kind == backend.Exclusive
+	return isNew(h) && (isJob || h.Owner.Kind == backend.Foreign)
+}
+
+// awaitNewHolder delays the refusal of a periodic job until a new holder has recorded its start. A job with --cron spends
+// that time in the queue, and so runs if its locks become free. Any other error is returned at once.
+func (a *Attempt) awaitNewHolder(ctx context.Context, refusal error) ([]Lock, error) {
+	busy, queues := busyOf(refusal), a.plan.Schedule.Period.IsCron()
+	worthWaiting := mayBeSameJob
+	if queues {
+		worthWaiting = isNew
+	}
+	if busy == nil || (len(busy.Holders) > 0 && !slices.ContainsFunc(busy.Holders, worthWaiting)) {
+		return nil, refusal
+	}
+	var watcher sync.WaitGroup
+	defer watcher.Wait()
+	ctx, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	job := *a.jobs[0] // a grant changes the original
+	watcher.Go(func() {
+		if job.AwaitRun(ctx, newHolderWait) {
+			stop(refusal)
+		}
+	})
+	latest := refusal
+	if queues {
+		locks, err := a.waitingBriefly().takeOnce(ctx)
+		if busyOf(err) == nil {
+			return locks, err
+		}
+		if failed, ok := errors.AsType[*acquire.LockError](err); ok && a.plan.Requests[0].NoWait {
+			latest = &acquire.LockError{Request: failed.Request, Err: busyOf(err)} // another lock may be busy by now
+		}
+	}
+	watcher.Wait()
+	return nil, latest
+}
+
+// waitingBriefly returns the attempt with a plain wait of newHolderWait.
+func (a Attempt) waitingBriefly() *Attempt {
+	requests, options := slices.Clone(a.plan.Requests), a.plan.Waiting
+	for i := range requests {
+		requests[i].NoWait = false
+		requests[i].Owner.Ordered = false // a second turn would supersede newer runs
+	}
+	options.Wait = newHolderWait
+	a.waiting = acquire.Ask(a.service.b, requests, options)
+	return &a
+}

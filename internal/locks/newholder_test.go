@@ -1,0 +1,81 @@
+package locks
+
+import (
+	"testing"
+	"time"
+
+	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/backend/backendtest/memorytest"
+	"github.com/dlock/dlock/internal/boottime/virtualtime"
+	"github.com/dlock/dlock/internal/locks/schedule"
+)
+
+func TestStartMeetsANewHolder(t *testing.T) {
+	const s = time.Second
+	cron, err := schedule.Cron("@daily", time.UTC, time.Minute)
+	check(t, err)
+	oncePer := schedule.Every(24 * time.Hour)
+	for name, c := range map[string]struct {
+		period       schedule.Period
+		held         string        // the name of the holder's lock
+		age          time.Duration // of the holder
+		claims, ends time.Duration // when it records the job's start, and when it takes all back; 0: never
+		want         string
+		after        time.Duration
+	}{
+		"a short run by hand":      {period: cron, held: "job", ends: s, want: "runs", after: s},
+		"a short holder of --also": {period: cron, held: "volume", ends: 3 * s, want: "runs", after: 3 * s},
+		"a long run by hand":       {period: cron, held: "job", want: "warns", after: newHolderWait},
+		"an old holder":            {period: cron, held: "job", age: time.Minute, ends: s, want: "warns"},
+		"another host":             {period: cron, held: "job", claims: s, want: "skips", after: 2 * s},
+		"a host that cannot start": {period: cron, held: "job", claims: s / 4, ends: s, want: "runs", after: s},
+		"--once-per, a slow host":  {period: oncePer, held: "job", claims: 3 * s, want: "skips", after: 3 * s},
+		"--once-per, another job":  {period: oncePer, held: "job", want: "warns", after: newHolderWait},
+		"--once-per, a hung run":   {period: oncePer, held: "job", age: time.Minute, want: "warns"},
+	} {
+		virtualtime.Test(t, func(t *testing.T) {
+			ctx := t.Context()
+			service, _ := connect(new(memorytest.Server))
+			defer service.Close()
+			plan := func(pid int, names ...string) Plan {
+				p := Plan{Schedule: schedule.Options{Period: c.period}}
+				for _, name := range names {
+					req := request(pid, backend.Run)
+					req.Name = name
+					req.NoWait = true
+					p.Requests = append(p.Requests, req)
+				}
+				return p
+			}
+			holder, err := takeFirst(ctx, service, plan(1, c.held))
+			check(t, err)
+			time.Sleep(c.age)
+			go func() {
+				if c.claims > 0 {
+					time.Sleep(c.claims)
+					_, _ = holder.Schedule.Claim(ctx, nil)
+				}
+				if c.ends > 0 {
+					time.Sleep(c.ends - c.claims)
+					_ = holder.Schedule.Undo(ctx)
+					Undo([]Lock{holder})
+				}
+			}()
+
+			began, got := time.Now(), "runs"
+			attempt, err := service.Ask(plan(2, "job", "volume"))
+			check(t, err)
+			taken, err := attempt.Take(ctx)
+			if err != nil {
+				r, err := attempt.Refuse(ctx, err)
+				check(t, err)
+				got = map[bool]string{true: "warns", false: "skips"}[r.Warn]
+			}
+			if took := time.Since(began); got != c.want || took.Truncate(s) != c.after {
+				t.Errorf("%s: it %s after %v", name, got, took)
+			}
+			time.Sleep(newHolderWait)
+			Undo(append(taken, holder))
+		})
+	}
+}
