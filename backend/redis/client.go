@@ -157,7 +157,8 @@ func (o *Options) cluster() *redis.ClusterOptions {
 	return &redis.ClusterOptions{
 		Addrs: o.Addrs, Username: o.Username, Password: o.Password,
 		Protocol: 3, DisableIdentity: true, MaintNotificationsConfig: noNotifications(),
-		MaxRedirects: -1, // otherwise, the library also repeats a request after its connection broke
+		TLSConfig:    o.TLS, // our dialer encrypts, but only this makes the library choose the TLS port of each node
+		MaxRedirects: -1,    // otherwise, the library also repeats a request after its connection broke
 		MaxRetries:   -1, DialerRetries: 1, DialTimeout: o.nodeLimit(), ReadTimeout: o.nodeLimit(), ContextTimeoutEnabled: true,
 		ReadBufferSize: bufferSize, WriteBufferSize: bufferSize, PoolSize: poolSize, MaxIdleConns: holderTurns + otherTurns, PipelinePoolSize: -1,
 	}
