@@ -128,6 +128,9 @@ func (g *Guard) start() error {
 	defer unix.Close(theirs)
 	g.socket = ours
 	path, err := ownExecutable()
+	if err == nil {
+		err = unix.SetNonblock(ours, true) // for write; macOS ignores MSG_DONTWAIT when the buffer is full
+	}
 	if err == nil && g.orders.parent != 0 {
 		err = g.send() // the guard process will read it when it is ready
 	}
@@ -205,7 +208,7 @@ func (g *Guard) read(timeout time.Duration) (data []byte, alive bool) {
 	}
 	data = make([]byte, 4096)
 	n, err := unix.Read(g.socket, data)
-	return data[:max(n, 0)], n > 0 || err == unix.EINTR
+	return data[:max(n, 0)], n > 0 || err == unix.EINTR || err == unix.EAGAIN
 }
 
 // command tells the guard process what it guards.
@@ -276,7 +279,7 @@ func (g *Guard) write(line []byte, fds []int) error {
 	if len(fds) > 0 {
 		rights = unix.UnixRights(fds...)
 	}
-	n, err := unix.SendmsgN(g.socket, line, rights, nil, unix.MSG_DONTWAIT)
+	n, err := unix.SendmsgN(g.socket, line, rights, nil, 0)
 	if err == nil && n < len(line) {
 		return unix.EAGAIN
 	}
