@@ -60,7 +60,7 @@ func Join(ctx context.Context, token string, pid int) error {
 
 // Awaits reports whether the keeper of a token keeps its lock until this process has ended.
 func Awaits(ctx context.Context, token string) bool {
-	return send(ctx, request{Action: awaits, Token: token}) == nil
+	return send(ctx, request{Action: awaits, Token: token, PID: os.Getpid(), Namespace: proc.Namespace()}) == nil
 }
 
 // Release makes the keeper of a token release its lock and leave its script alone. It returns after the release.

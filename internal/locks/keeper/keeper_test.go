@@ -17,7 +17,7 @@ import (
 type answers struct{ join, release error }
 
 func (a answers) Join(int) error    { return a.join }
-func (answers) Awaits(pid int) bool { return pid == 7 }
+func (answers) Awaits(pid int) bool { return pid == 7 || pid == os.Getpid() }
 func (a answers) Release() error    { return a.release }
 
 func TestErrorsReachTheClient(t *testing.T) {
@@ -37,6 +37,9 @@ func TestErrorsReachTheClient(t *testing.T) {
 	}
 	if err := Release(t.Context(), token); fmt.Sprint(err) != "in use" {
 		t.Errorf("Release: %v", err)
+	}
+	if !Awaits(t.Context(), token) {
+		t.Error("Awaits does not ask about this process")
 	}
 	s.Close()
 	if err := Release(t.Context(), token); !errors.Is(err, ErrNotFound) {
@@ -60,6 +63,9 @@ func TestPermissions(t *testing.T) {
 		{request{join, "t", 7, "pid:[1]"}, same, false},
 		{request{awaits, "t", 0, ""}, other, true},
 		{request{awaits, "t", 0, ""}, peer{8, true}, false},
+		{request{awaits, "t", 7, here}, peer{8, true}, false},
+		{request{awaits, "t", 7, here}, peer{0, true}, true},
+		{request{awaits, "t", 7, "pid:[1]"}, peer{0, true}, false},
 		{request{"later", "t", 0, ""}, same, false},
 	} {
 		if err := (&Server{token: "t"}).carryOut(c.request, c.from, answers{}); (err == nil) != c.allowed {

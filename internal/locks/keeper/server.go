@@ -84,8 +84,16 @@ func (s *Server) answer(conn *net.UnixConn, h Handler) {
 
 // peer is what the kernel knows about a client.
 type peer struct {
-	pid     int
+	pid     int  // 0 on macOS and FreeBSD, or if the keeper cannot see the client
 	trusted bool // it belongs to our user or to root
+}
+
+// process returns the PID of the client that sent r, or 0. The kernel's answer comes first, since it holds across PID namespaces.
+func (p peer) process(r request) int {
+	if p.pid == 0 && r.Namespace == proc.Namespace() {
+		return r.PID
+	}
+	return p.pid
 }
 
 // carryOut lets other users join only with their own process, as in "sudo -u app dlock run --reentrant".
@@ -95,7 +103,7 @@ func (s *Server) carryOut(r request, from peer, h Handler) error {
 		return ErrNotFound
 	case r.Action == join && (from.trusted || r.PID == from.pid):
 		return h.Join(r.PID)
-	case r.Action == awaits && h.Awaits(from.pid):
+	case r.Action == awaits && h.Awaits(from.process(r)):
 		return nil
 	case r.Action == awaits:
 		return ErrNotFound
