@@ -45,7 +45,7 @@ var flockForms = []struct{ what, script, want string }{
 	{"the shell", `SHELL=/bin/echo $A f --command 'a  b'; SHELL= $A f -c 'echo $0'`, "-c a b /bin/sh"},
 	{"the search path", `mkdir a; : >a/job; echo 'echo ran' >job; chmod +x job; PATH=a: $A f job; (unset PATH; is $A f true)`, "ran 0"},
 	{"commands that do not start", `for c in missing ./f / '' -- -n; do is $A f "$c" true; done; is $A -F f missing`, "69 69 69 69 69 69 69"},
-	{"modes", `umask 0; $A f true; umask 027; $A g true; echo data >h; chmod 400 h; $A h cat h; stat -c %a f g h`, "data 666 640 400"},
+	{"modes", `umask 0; $A f true; umask 027; $A g true; echo data >h; chmod 400 h; $A h cat h; ls -l f g h | cut -c2-10`, "data rw-rw-rw- rw-r----- r--------"},
 	{"files that do not open", `is $A no/f true; is $A '' true; is $A no/ true`, "66 66 66"},
 	{"verbose", `$A --verbose f true | tr 0-9 N | tr -s N; $A f $B --verbose -n f true 2>&1; $A f $B --verbose -w .01 f true 2>&1`,
 		"flock: getting lock took N.N seconds flock: executing true flock: failed to get lock flock: timeout while waiting to get lock"},

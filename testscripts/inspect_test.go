@@ -271,7 +271,7 @@ func containsAll(text string, words []string) bool {
 func (m *tmux) child() int {
 	m.t.Helper()
 	shell := strings.TrimSpace(m.do("display-message", "-p", "#{pane_pid}"))
-	text, err := os.ReadFile("/proc/" + shell + "/task/" + shell + "/children")
+	text, err := exec.Command("pgrep", "-P", shell).Output()
 	if err != nil {
 		m.t.Fatal(err)
 	}

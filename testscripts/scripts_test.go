@@ -90,6 +90,9 @@ func prepare(dir string) error {
 	if out, err := build.CombinedOutput(); err != nil {
 		return fmt.Errorf("building dlock: %w\n%s", err, out)
 	}
+	if err := provideFlock(); err != nil {
+		return err
+	}
 	if err := os.Setenv("GORACE", "atexit_sleep_ms=0"); err != nil { // the race detector's second at each exit
 		return err
 	}
@@ -241,6 +244,8 @@ func runScripts(t *testing.T, files []string, url place, lease bool) {
 			switch cond {
 			case "integration":
 				return integration.Enabled(), nil
+			case "linux-tools":
+				return hasLinuxTools(), nil
 			case "portable":
 				return portable, nil
 			case "root":

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"runtime"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -38,10 +39,14 @@ func TestNamesOfADescriptor(t *testing.T) {
 	link(t, "/dev/fd", "fds")
 	link(t, fmt.Sprint("fds/", fd), "relative")
 	link(t, fmt.Sprint("fds/../fd/", fd), "parent")
-	link(t, fmt.Sprint("/proc/self/fd/", fd), "self")
-	link(t, fmt.Sprint("/proc/thread-self/fd/", fd), "thread")
+	names := []string{"out", "chain", "relative", "parent"}
+	if runtime.GOOS == "linux" {
+		link(t, fmt.Sprint("/proc/self/fd/", fd), "self")
+		link(t, fmt.Sprint("/proc/thread-self/fd/", fd), "thread")
+		names = append(names, "self", "thread")
+	}
 	want := ""
-	for _, name := range []string{"out", "chain", "relative", "parent", "self", "thread"} {
+	for _, name := range names {
 		err := errors.Join(Check(name), Write(name, []byte(name)), WritePrivate(name, []byte("!")), Remove(name))
 		_, stillOpen := unix.Write(fd, []byte("\n"))
 		_, stillLink := os.Readlink(name)

@@ -31,6 +31,9 @@ func TestMain(m *testing.M) {
 		today = filepath.Join(dir, "dlock")
 		err = build(top, today)
 	}
+	if _, missing := exec.LookPath("flock"); err == nil && missing != nil {
+		err = os.Symlink("dlock", filepath.Join(dir, "flock")) // macOS lacks flock(1), which a released command line uses
+	}
 	if err != nil {
 		panic(err)
 	}

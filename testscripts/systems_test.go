@@ -1,0 +1,64 @@
+package testscripts
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/rogpeppe/go-internal/txtar"
+
+	"github.com/dlock/dlock/internal/integration"
+)
+
+// hasLinuxTools is the condition [linux-tools] of the scripts: this system has /proc, util-linux and GNU's coreutils.
+// Integration tests on Linux fail without them, and do not skip.
+func hasLinuxTools() bool {
+	_, err := exec.LookPath("setsid")
+	return runtime.GOOS == "linux" && (err == nil || integration.Enabled())
+}
+
+// provideFlock lets dlock take the place of flock(1) on a system without it. Many tests use it to detect an overlap.
+func provideFlock() error {
+	if _, err := exec.LookPath("flock"); err == nil {
+		return nil
+	}
+	return os.Symlink("dlock", filepath.Join(binDir, "flock"))
+}
+
+var (
+	linuxTool = regexp.MustCompile(`\b(setsid|prlimit|unshare|timeout -|stat -c|script -q|date -d|sed -i|head -c \d+M|BASHPID)|/proc/|/dev/full`)
+	// notOnAMac matches a line that a plain "go test" on macOS does not run, and endOnAMac one that ends the script there.
+	notOnAMac = regexp.MustCompile(`^(#|\[(linux|linux-tools|root|integration|!portable)\])`)
+	endOnAMac = regexp.MustCompile(`^\[(!linux|!linux-tools|!root|!integration|portable)\] (skip|stop)`)
+)
+
+func TestScriptsDeclareLinuxTools(t *testing.T) {
+	for _, path := range slices.Concat(scripts(t, "all"), scripts(t, "command"), scripts(t, "file")) {
+		script := txtar.Parse([]byte(read(t, path)))
+		for i, line := range strings.Split(string(script.Comment), "\n") {
+			if endOnAMac.MatchString(line) {
+				break
+			}
+			if tool := linuxTool.FindString(withFiles(line, script)); tool != "" && !notOnAMac.MatchString(line) {
+				t.Errorf("%s:%d: macOS lacks %q; write \"[!linux-tools] stop\" before it", path, i+1, tool)
+				break
+			}
+		}
+	}
+}
+
+// withFiles returns a line of a script, followed by the shell scripts that it runs.
+func withFiles(line string, script *txtar.Archive) string {
+	text := line
+	for _, f := range script.Files {
+		if regexp.MustCompile(`(sh |\./)` + regexp.QuoteMeta(f.Name) + `\b`).MatchString(line) {
+			text += "\n" + string(f.Data)
+		}
+	}
+	return text
+}
