@@ -41,8 +41,8 @@ export DLOCK_INTEGRATION = 1
 export GOFLAGS := -trimpath $(GOFLAGS)
 
 .PHONY: build package snapshot release lint vulnerabilities
-.PHONY: check test programs tests-installed tests-built tests-built-heavy test-kubernetes test-upgrade test-versions test-systemd record-release
-.PHONY: full full-light full-heavy full-race full-race-heavy full-long full-searches full-portable test-macos
+.PHONY: check test servers programs kubernetes-programs test-kubernetes test-upgrade test-versions test-systemd record-release
+.PHONY: full full-programs full-light full-heavy full-race full-race-heavy full-long full-searches full-portable test-macos
 .PHONY: torture torture-exclusion torture-survival faults long-run fuzz speed speed-queue speed-inspect speed-outage
 
 build:
@@ -64,23 +64,31 @@ release:
 	$(GORELEASER) release --clean --release-notes .bin/notes.md
 
 check:
+	./tools/compile-tests ./...
 	DLOCK_INTEGRATION= go test ./...
 
 # "make lint" runs go vet. Most tests wait for leases, so more of them run at once than there are CPUs.
 TESTFLAGS = -vet=off -p 4 -parallel 8 -timeout 40m
 
+# Every target builds first and tests afterwards. Beside a compiler, servers answer later than dlock waits for them.
+test: export TMPDIR ?= $(shell ./tools/test-tmpdir)
 test:
+	$(MAKE) -j2 servers programs
+	go test $(TESTFLAGS) $(LIGHT)
+	go test $(TESTFLAGS) -p 1 $(HEAVY)
+	@[ "$$(id -u)" = 0 ] || ./tools/root-tests
+
+# A test named TestProgram or TestPrograms builds what the other tests need. That takes minutes, but only once.
+BUILD = go test -vet=off -count=1 -timeout 40m -run '^TestPrograms?$$'
+
+servers:
 	./tools/install-deps test
-	$(MAKE) -j2 programs tests-installed
-	$(MAKE) -j2 tests-built tests-built-heavy
+	$(BUILD) ./backend/backendtest/consultest ./backend/backendtest/s3test
 
-# These packages build their servers. That takes minutes, but only once.
-BUILT_SERVERS = ./backend/backendtest/consultest ./backend/backendtest/s3test
-
-# The programs that tests need are built while the first tests wait for their leases.
 programs:
-	nice go test -vet=off -timeout 40m $(BUILT_SERVERS)
-	nice go build -C testscripts/peers ./...
+	./tools/compile-tests ./...
+	go build -C testscripts/peers ./...
+	$(BUILD) ./testscripts/upgrade
 
 # Each of these packages can keep two CPUs busy, so they run one at a time. Side by side, they delay their servers for
 # longer than dlock waits for them.
@@ -88,23 +96,9 @@ HEAVY = ./backend/backendtest/torture ./testscripts/upgrade ./testscripts
 
 PACKAGES = $(subst github.com/dlock/dlock,.,$(shell go list ./...))
 
-# The other packages. The slowest start first, and those that need a built server last.
-FIRST = ./runner ./backend/mysql ./backend/redis ./backend/zookeeper ./backend/postgres
-LAST = ./backend/s3 ./backend/consul
-LIGHT = $(FIRST) $(filter-out $(FIRST) $(LAST) $(HEAVY) $(BUILT_SERVERS),$(PACKAGES)) $(LAST)
-
-# These tests of the heavy packages need a built server. They run last, so that the others do not wait for its build.
-ON_BUILT_SERVERS = ^TestConsul|^Test(Scripts|Services|Memory.*)$$/^(consul|s3)$$|^TestPages$$/docs/backends/consul
-
-tests-installed:
-	go test $(TESTFLAGS) $(filter-out $(LAST),$(LIGHT))
-	go test $(TESTFLAGS) -p 1 -skip '$(ON_BUILT_SERVERS)' $(HEAVY)
-
-tests-built:
-	go test $(TESTFLAGS) $(LAST)
-
-tests-built-heavy:
-	go test $(TESTFLAGS) -p 1 -run '$(ON_BUILT_SERVERS)' $(HEAVY)
+# The other packages. The slowest start first.
+FIRST = ./runner ./backend/consul ./backend/mysql ./backend/redis ./backend/zookeeper ./backend/postgres ./backend/s3
+LIGHT = $(FIRST) $(filter-out $(FIRST) $(HEAVY),$(PACKAGES))
 
 KUBERNETES = ./tools/with-server kubernetes-1.34
 IF_KUBERNETES = $(if $(filter kubernetes,$(BACKEND)),$(KUBERNETES))
@@ -112,20 +106,23 @@ IF_KUBERNETES = $(if $(filter kubernetes,$(BACKEND)),$(KUBERNETES))
 # A pattern for the subtests that BACKEND names.
 SERVICES = $(if $(BACKEND),^($(shell echo $(BACKEND) | tr ' ' '|'))$$)
 
-test-kubernetes:
+kubernetes-programs:
+	$(KUBERNETES) true
+	./tools/compile-tests -tags kubernetes ./backend/kubernetes $(HEAVY)
+	$(BUILD) -tags kubernetes ./backend/backendtest/k8stest ./testscripts/upgrade
+
+test-kubernetes: kubernetes-programs
 	./tools/install-deps test
 	$(KUBERNETES) go test -tags kubernetes $(TESTFLAGS) ./backend/kubernetes
-	$(KUBERNETES) go test -tags kubernetes $(TESTFLAGS) -run 'Kubernetes|TestServices/kubernetes' ./testscripts/...
+	$(KUBERNETES) go test -tags kubernetes $(TESTFLAGS) -p 1 -run 'Kubernetes|TestServices/kubernetes' ./testscripts/...
 	TORTURE_BACKEND=kubernetes TORTURE_DURATION=1m \
 		$(KUBERNETES) go test -tags kubernetes $(TESTFLAGS) -count=1 -run TestTorture ./backend/backendtest/torture
 
-test-upgrade:
-	./tools/install-deps test
+test-upgrade: servers
 	$(if $(BACKEND),$(IF_KUBERNETES),$(KUBERNETES)) \
 		go test -tags kubernetes $(TESTFLAGS) -count=1 -run '/$(SERVICES)' ./testscripts/upgrade -all
 
-record-release:
-	./tools/install-deps test
+record-release: servers
 	$(KUBERNETES) go test -tags kubernetes $(TESTFLAGS) -count=1 -run '//sample' ./testscripts/upgrade -record
 	./tools/check-api
 
@@ -147,8 +144,13 @@ SEARCHES = ^(TestExploreAll|TestEveryOrderOf.*|TestYear|TestYearWithCron|TestThe
 # As in "make test", the heavy packages never run beside the others. A stage that fails does not stop the next one.
 full:
 	./tools/install-deps full
-	$(MAKE) programs
+	$(MAKE) -j2 servers programs
+	$(MAKE) kubernetes-programs full-programs
 	$(MAKE) -j1 --keep-going full-light full-heavy full-portable full-searches
+
+full-programs:
+	CGO_ENABLED=1 ./tools/compile-tests -tags full -race ./...
+	$(BUILD) -tags full ./testscripts
 
 full-light:
 	$(MAKE) -j2 --keep-going full-race test-kubernetes
@@ -158,7 +160,7 @@ full-heavy:
 
 # ZooKeeper's tests start first, since they wait for 10 minutes.
 full-race:
-	$(RACE) -p 3 ./backend/zookeeper $(LIGHT) $(BUILT_SERVERS)
+	$(RACE) -p 3 ./backend/zookeeper $(LIGHT)
 
 full-race-heavy:
 	$(RACE) -p 1 $(HEAVY)
@@ -168,6 +170,7 @@ full-long:
 
 # Linux runs the code for macOS. GOFLAGS also reaches the dlock that the tests build.
 full-portable:
+	./tools/compile-tests -tags portable ./...
 	DLOCK_INTEGRATION= GOFLAGS='$(GOFLAGS) -tags=portable' go test $(TESTFLAGS) -count=1 ./...
 
 test-macos:
@@ -181,8 +184,7 @@ TORTURE = DLOCK_FULL=1 TORTURE_DURATION=$(DURATION) TORTURE_SEED=$(SEED) TORTURE
 	go test -vet=off -tags full,$(filter kubernetes,$(BACKEND)) -count=1 -timeout 24h -v ./backend/backendtest/torture
 
 # Survival mostly waits, so it runs beside the rest.
-torture: programs
-	./tools/install-deps test
+torture: servers
 	$(MAKE) -j2 --keep-going --output-sync torture-exclusion torture-survival
 
 torture-exclusion:
@@ -191,12 +193,10 @@ torture-exclusion:
 torture-survival:
 	$(TORTURE) -run '^TestSurvival'
 
-faults: programs
-	./tools/install-deps test
+faults: servers
 	FAULTS=$(FAULTS) $(TORTURE) -run TestFaultTable -parallel $(PARALLEL)
 
-long-run: programs
-	./tools/install-deps test
+long-run: servers
 	LONG_RUN=$(DURATION) $(TORTURE) -run TestLongRun -parallel 20
 
 lint:

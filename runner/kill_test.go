@@ -97,12 +97,11 @@ func readableProgram(t *testing.T) string {
 // eachUser runs a test as the current user, and also as nobody in integration tests as root.
 func eachUser(t *testing.T, test func(t *testing.T, prepare func(*run))) {
 	t.Run("self", func(t *testing.T) { test(t, func(*run) {}) })
-	if integration.Enabled() && os.Geteuid() == 0 {
-		t.Run("nobody", func(t *testing.T) {
-			program := readableProgram(t)
-			test(t, func(r *run) { asNobody(r, program) })
-		})
-	}
+	t.Run("nobody", func(t *testing.T) {
+		integration.NeedsRoot(t)
+		program := readableProgram(t)
+		test(t, func(r *run) { asNobody(r, program) })
+	})
 }
 
 func TestKilledRunLeavesNothing(t *testing.T) {
@@ -135,15 +134,14 @@ func TestRunKilledWhileStarting(t *testing.T) {
 		c.report()
 	}
 	eachUser(t, test)
-	if integration.Enabled() && os.Geteuid() == 0 {
-		t.Run("setuid", func(t *testing.T) { // its children are not told of its death
-			program := readableProgram(t)
-			if err := os.Chmod(program, 0o755|os.ModeSetuid); err != nil {
-				t.Fatal(err)
-			}
-			test(t, func(r *run) { asNobody(r, program) })
-		})
-	}
+	t.Run("setuid", func(t *testing.T) { // its children are not told of its death
+		integration.NeedsRoot(t)
+		program := readableProgram(t)
+		if err := os.Chmod(program, 0o755|os.ModeSetuid); err != nil {
+			t.Fatal(err)
+		}
+		test(t, func(r *run) { asNobody(r, program) })
+	})
 }
 
 func TestKilledRunLeavesNoDaemon(t *testing.T) {
