@@ -28,10 +28,12 @@ func renewsSoon(t *testing.T, h backend.Hold) {
 	})
 }
 
+// The leader goes first, since its new role proves that it has rejoined. A resumed follower reports its role before it notices
+// that the leader has dropped it. If the leader fell silent while that follower rejoins, no server would work for initLimit.
 func TestHolderLeavesASilentServer(t *testing.T) {
 	t.Parallel()
 	e := zktest.StartEnsemble(t, 3, "tickTime=500")
-	for _, role := range []func(testing.TB) *zktest.Server{e.Follower, e.Leader} {
+	for _, role := range []func(testing.TB) *zktest.Server{e.Leader, e.Follower} {
 		silent := role(t)
 		url := silent.URL()
 		var others []*relay.Relay
