@@ -38,9 +38,9 @@ const (
 	keys     = `key_prefix "x" { policy = "write" }`
 )
 
-// TestTokenChanges checks that a holder and a waiter go on when their token is deleted and the
+// TestVersionsTokenChanges checks that a holder and a waiter go on when their token is deleted and the
 // file with the new one follows.
-func TestTokenChanges(t *testing.T) {
+func TestVersionsTokenChanges(t *testing.T) {
 	t.Parallel()
 	server := consultest.StartSecured(t, uuid.NewString())
 	c := server.Client()
@@ -139,9 +139,9 @@ func TestEmptyTokenFileIsNamed(t *testing.T) {
 	}
 }
 
-// TestCertificateChanges checks that a holder goes on when the agent gets a certificate of another
+// TestVersionsCertificateChanges checks that a holder goes on when the agent gets a certificate of another
 // authority, whose own is in the file that the URL names.
-func TestCertificateChanges(t *testing.T) {
+func TestVersionsCertificateChanges(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	cert, key, port := filepath.Join(dir, "cert"), filepath.Join(dir, "key"), daemon.FreePort(t)

@@ -215,8 +215,8 @@ func TestForeignKey(t *testing.T) {
 	}
 }
 
-// TestLogin checks wrong and changed passwords, and a server that forgets logins when it restarts.
-func TestLogin(t *testing.T) {
+// TestVersionsLogin checks wrong and changed passwords, and a server that forgets logins when it restarts.
+func TestVersionsLogin(t *testing.T) {
 	t.Parallel()
 	server := etcdtest.Start(t)
 	server.Secure("one", "x")
@@ -251,15 +251,15 @@ func TestLogin(t *testing.T) {
 	backendtest.MustRelease(t, h)
 }
 
-func TestTLS(t *testing.T) {
+func TestVersionsTLS(t *testing.T) {
 	t.Parallel()
 	server := etcdtest.StartTLS(t)
 	b := open(t, server.URL()+"/x?ca="+server.CA)
 	backendtest.MustRelease(t, backendtest.MustAcquire(t, b, request("j")))
 }
 
-// TestFailover checks that a lock and its waiter survive the loss of each server in turn, whether it is dead or hangs.
-func TestFailover(t *testing.T) {
+// TestVersionsFailover checks that a lock and its waiter survive the loss of each server in turn, whether it is dead or hangs.
+func TestVersionsFailover(t *testing.T) {
 	t.Parallel()
 	servers := etcdtest.Cluster(t)
 	var hosts []string

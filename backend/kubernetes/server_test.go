@@ -133,8 +133,8 @@ func TestServerKnowsRenewals(t *testing.T) {
 	}
 }
 
-// TestPod applies the Role in the documentation, and uses the token of a service account as in a pod.
-func TestPod(t *testing.T) {
+// TestVersionsPod applies the Role in the documentation, and uses the token of a service account as in a pod.
+func TestVersionsPod(t *testing.T) {
 	server := k8stest.Start(t)
 	server.URL("jobs")
 	page, err := os.ReadFile("../../docs/backends/kubernetes.md")

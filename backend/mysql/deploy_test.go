@@ -258,7 +258,7 @@ func TestURLs(t *testing.T) {
 	}
 }
 
-func TestSocketAndTLS(t *testing.T) {
+func TestVersionsSocketAndTLS(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	cert, key := filepath.Join(dir, "cert"), filepath.Join(dir, "key")

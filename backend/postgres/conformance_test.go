@@ -133,8 +133,8 @@ func handOver(b *testing.B, dial func() backend.Backend, waiters int) {
 	b.ReportMetric(float64(took[len(took)/2].Microseconds()), "µs/hand-over")
 }
 
-// TestAdvisory lets dlock and a script compete for the advisory lock hashtext(name).
-func TestAdvisory(t *testing.T) {
+// TestVersionsAdvisory lets dlock and a script compete for the advisory lock hashtext(name).
+func TestVersionsAdvisory(t *testing.T) {
 	t.Parallel()
 	server := postgrestest.Start(t)
 	b := use(t, server.URL("d")+"?advisory=hashtext")

@@ -4,7 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -47,6 +50,35 @@ func TestFormerPrimaryBootsAgain(t *testing.T) {
 		return strings.Contains(err.Error(), "former primary")
 	})
 	promoted.Restart()
+	backendtest.MustRelease(t, h)
+}
+
+func TestVersionsHolderFollowsThePrimary(t *testing.T) {
+	t.Parallel()
+	primary := postgrestest.Start(t)
+	standby := primary.Standby()
+	both := postgrestest.URL(standby.Addr()+","+primary.Addr(), "d")
+	h := backendtest.MustAcquire(t, use(t, both), exclusive("j"))
+	written := primary.Number("SELECT (pg_current_wal_lsn() - '0/0')::bigint")
+	backendtest.Eventually(t, "the standby has the lock", func() bool {
+		return standby.Number("SELECT (pg_last_wal_replay_lsn() - '0/0')::bigint") >= written
+	})
+	primary.Kill()
+	// This is what "pg_ctl promote" does. PostgreSQL 10 lacks pg_promote.
+	if err := os.WriteFile(filepath.Join(standby.Dir, "data", "promote"), nil, 0o644); err != nil {
+		t.Fatal(err)
+	}
+	if err := syscall.Kill(standby.PID(), syscall.SIGUSR1); err != nil {
+		t.Fatal(err)
+	}
+	backendtest.Eventually(t, "a renewal on the new primary", func() bool {
+		_, err := h.Renew(t.Context())
+		if err != nil && !backend.Retryable(err) {
+			t.Fatal(err)
+		}
+		return err == nil
+	})
+	backendtest.MustBeBusy(t, use(t, both), exclusive("j"))
 	backendtest.MustRelease(t, h)
 }
 

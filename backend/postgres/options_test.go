@@ -87,8 +87,22 @@ func TestOneConnectionWithoutTLS(t *testing.T) {
 	}
 }
 
-// TestTLS connects in each mode, and waits for a notification through TLS.
-func TestTLS(t *testing.T) {
+func TestVersionsSocket(t *testing.T) {
+	t.Parallel()
+	server := postgrestest.Start(t)
+	address := fmt.Sprintf("%s?host=%s&port=%d", postgrestest.URL("", "d"), server.Dir, server.Port)
+	b := use(t, address)
+	if got, err := ask(t, b, "SELECT inet_client_addr() IS NULL"); got != "t" {
+		t.Errorf("the connection does not use the socket: %v", err)
+	}
+	h := backendtest.MustAcquire(t, b, exclusive("j"))
+	waiter := backendtest.Wait(t, use(t, address), exclusive("j"))
+	backendtest.MustRelease(t, h)
+	backendtest.MustRelease(t, waiter.Hold(t))
+}
+
+// TestVersionsTLS connects in each mode, and waits for a notification through TLS.
+func TestVersionsTLS(t *testing.T) {
 	t.Parallel()
 	dir, err := os.MkdirTemp("", "dlock")
 	if err != nil {
@@ -106,8 +120,12 @@ func TestTLS(t *testing.T) {
 	}
 	server := postgrestest.Start(t, "ssl=on", "ssl_cert_file="+cert, "ssl_key_file="+key)
 	misnamed := postgrestest.URL(fmt.Sprint("other:", server.Port), "d") + "?hostaddr=127.0.0.1&"
+	withBinding := "t"
+	if server.Number("SHOW server_version_num") < 110000 {
+		withBinding = "" // the server cannot do it, so dlock must refuse
+	}
 	for options, want := range map[string]string{
-		"": "t", "sslmode=disable": "f", "sslmode=allow": "f", "ssl=true&channel_binding=require": "t", "sslrootcert=" + stranger: "f",
+		"": "t", "sslmode=disable": "f", "sslmode=allow": "f", "ssl=true&channel_binding=require": withBinding, "sslrootcert=" + stranger: "f",
 		"sslmode=verify-ca&sslrootcert=" + cert: "t", "sslmode=verify-full&sslrootcert=" + cert: "", "sslmode=require&sslrootcert=" + stranger: "",
 		"sslmode=verify-ca": "", "sslrootcert=system": "", "sslmode=disable&channel_binding=require": "", "require_auth=md5": "",
 	} {

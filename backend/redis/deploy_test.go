@@ -59,8 +59,8 @@ func tryAcquire(t *testing.T, b *Backend) error {
 	return err
 }
 
-// TestFailover loses the master in two ways, with a hold that is kept and a line.
-func TestFailover(t *testing.T) {
+// TestVersionsFailover loses the master in two ways, with a hold that is kept and a line.
+func TestVersionsFailover(t *testing.T) {
 	t.Parallel()
 	for what, lose := range map[string]func(*redistest.Server){
 		"killed": (*redistest.Server).Kill, "stopped": (*redistest.Server).Stop,
@@ -110,7 +110,7 @@ func TestFailover(t *testing.T) {
 	}
 }
 
-func TestReplicas(t *testing.T) {
+func TestVersionsReplicas(t *testing.T) {
 	t.Parallel()
 	s := redistest.Sentinels(t)
 	fails(t, tryAcquire(t, use(t, Options{Master: "other", Addrs: s.SentinelAddrs()})), backend.ErrUnavailable, `the sentinels know no master "other"`)
@@ -133,7 +133,7 @@ func TestReplicas(t *testing.T) {
 	works(t, b)
 }
 
-func TestCluster(t *testing.T) {
+func TestVersionsCluster(t *testing.T) {
 	t.Parallel()
 	c := redistest.Cluster(t, "--repl-diskless-sync-delay", "0")
 	addrs := strings.Join(c.Addrs(), ",")
@@ -352,7 +352,7 @@ func TestACL(t *testing.T) {
 	backendtest.MustRelease(t, backendtest.MustAcquire(t, as("nochan"), backendtest.Request("job", backendtest.Exclusive)))
 }
 
-func TestTLS(t *testing.T) {
+func TestVersionsTLS(t *testing.T) {
 	t.Parallel()
 	s := redistest.TLS(t)
 	with := func(parts ...string) string { return s.URL() + "?" + strings.Join(parts, "&") }
@@ -369,7 +369,7 @@ func TestTLS(t *testing.T) {
 	fails(t, tryAcquire(t, fromURL(t, "rediss://"+redistest.Start(t).Addr())), backend.ErrUnavailable, "does not answer")
 }
 
-func TestSocketAndDatabase(t *testing.T) {
+func TestVersionsSocketAndDatabase(t *testing.T) {
 	t.Parallel()
 	s := redistest.Start(t)
 	works(t, fromURL(t, "redis+unix://"+s.Socket()))

@@ -12,6 +12,7 @@ import (
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/redistest"
 	"github.com/dlock/dlock/backend/backendtest/relay"
+	"github.com/dlock/dlock/backend/internal/testhelp/rediscluster"
 )
 
 // TestPlannedFailover takes locks all through a SENTINEL FAILOVER on a sentinel that the URL does not name. The old master
@@ -120,14 +121,13 @@ func TestWaiterFollowsThePrimary(t *testing.T) {
 	backendtest.MustRelease(t, w.Hold(t))
 }
 
-// TestAnnouncedAddress uses a cluster whose node announces an address that its certificate does not name.
-func TestAnnouncedAddress(t *testing.T) {
+// TestVersionsAnnouncedAddress uses a cluster whose node announces an address that its certificate does not name.
+func TestVersionsAnnouncedAddress(t *testing.T) {
 	t.Parallel()
 	s := redistest.TLS(t, "--cluster-enabled", "yes", "--tls-cluster", "yes", "--bind", "127.0.0.1", "127.0.0.2", "--cluster-announce-ip", "127.0.0.2")
-	client := s.Client()
-	redistest.Do(t, client, "cluster", "addslotsrange", 0, 16383)
-	backendtest.Eventually(t, "the cluster works", func() bool { return strings.Contains(client.ClusterInfo(t.Context()).Val(), "state:ok") })
-	rest := ":" + strconv.Itoa(s.Port) + "?ca=" + s.CA + "&cert=" + s.Cert + "&key=" + s.Key
+	rediscluster.Join(t, s.Client(), 0, 1, s.Port)
+	rediscluster.Await(t, s.Client(), 1)
+	rest := ":" + strconv.Itoa(s.Port) + certificates(s)
 	b := fromURL(t, "rediss+cluster://localhost"+rest)
 	works(t, b)
 	fails(t, tryAcquire(t, fromURL(t, "rediss://localhost"+rest)), backend.ErrInvalid, "use rediss+cluster://")

@@ -58,7 +58,7 @@ func mustRefuse(t *testing.T, b *Backend, kind error, words ...string) {
 	}
 }
 
-func TestTLS(t *testing.T) {
+func TestVersionsTLS(t *testing.T) {
 	t.Parallel()
 	s, stranger := redistest.SeveralTLS(t, 3), redistest.SeveralTLS(t, 1)[0]
 	files := "?ca=" + s[0].CA + "&cert=" + s[0].Cert + "&key=" + s[0].Key
@@ -73,12 +73,12 @@ func TestTLS(t *testing.T) {
 	mustRefuse(t, openURL(t, "redlock://"+hosts(s[2])), backend.ErrUnavailable, "of the 3 servers do not work")
 }
 
-// TestCredentials: each server has its own user and password.
-func TestCredentials(t *testing.T) {
+// TestVersionsCredentials: each server has its own user and password.
+func TestVersionsCredentials(t *testing.T) {
 	t.Parallel()
 	s := start(t, 3)
 	for _, server := range s {
-		if err := server.Client().Do(t.Context(), "acl", "setuser", "u", "reset", "on", ">secret"+server.Addr(), "~dlock:*", "&dlock:*", "+@all").Err(); err != nil {
+		if err := server.Client().Do(t.Context(), "acl", "setuser", "u", "reset", "on", ">secret"+server.Addr(), "~dlock:*", "resetchannels", "&dlock:*", "+@all").Err(); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/dlock/dlock/backend/backendtest/zktest"
 )
 
-func TestTLS(t *testing.T) {
+func TestVersionsTLS(t *testing.T) {
 	t.Parallel()
 	s := zktest.StartTLS(t)
 	h := backendtest.MustAcquire(t, dial(t, s.URL("/x")), exclusive(30*time.Second))

@@ -95,8 +95,8 @@ func cutFollowerOff(t *testing.T, rounds int) {
 	}
 }
 
-// TestLeaderDies checks that holders, waiters and detached locks survive an election.
-func TestLeaderDies(t *testing.T) {
+// TestVersionsLeaderDies checks that holders, waiters and detached locks survive an election.
+func TestVersionsLeaderDies(t *testing.T) {
 	t.Parallel()
 	e := zktest.StartEnsemble(t, 3)
 	leader := e.Leader(t)
