@@ -34,9 +34,9 @@ func destroy(t *testing.T, c *api.Client, dir, text string) {
 	t.Fatalf("no session has locked a key with %q below %s", text, dir)
 }
 
-// TestVersionsAgentLeaves removes the node of a holder's agent from the cluster, which ends the holder's session at once. The holder may
+// TestAgentLeaves removes the node of a holder's agent from the cluster, which ends the holder's session at once. The holder may
 // not notice it, so others must wait for the end of its lease.
-func TestVersionsAgentLeaves(t *testing.T) {
+func TestAgentLeaves(t *testing.T) {
 	t.Parallel()
 	server := consultest.Start(t)
 	req := backendtest.Request("j", backendtest.Exclusive)
