@@ -32,7 +32,10 @@ const acquireExamples = `  dlock acquire --pid $$ nightly >/dev/null || exit    
 
   token=$(dlock acquire --ttl 10m deploy) || exit
   dlock run --token "$token" deploy -- ./deploy
-  dlock release deploy "$token"`
+  dlock release deploy "$token"
+
+  lease=$(dlock acquire --ttl 1h --pool rig1,rig2 rigs) || exit
+  dlock release $lease`
 
 const acquireLong = `Take the lock NAME and print its token.
 
@@ -44,6 +47,9 @@ Without --pid, the lock expires after --ttl, unless you renew or release it
 before. Run each step with dlock run --token, which renews the lock and stops
 the step if it is lost. Nothing stops other commands of your script. On the file
 backend, such a lock excludes dlock, but not flock(1).
+
+With --pool, wait in the queue of NAME, take the first free member, and print
+"MEMBER TOKEN". From then on, MEMBER is the name of the lock.
 
 With --token-file, the lock is busy while a step runs with the token in FILE.
 Between steps, all users of one file are one holder, and do not exclude each
@@ -74,13 +80,14 @@ func newAcquireCmd(a *app, runF func(*acquireOptions) error) *cobra.Command {
 	}
 	o.addFlags(c.Flags())
 	c.Flags().Lookup("ttl").Usage = "the lock expires after `D`, unless it is renewed ($DLOCK_TTL)"
+	c.Flags().Var(&o.pool, "pool", "take one free member of `LIST`, such as rig1,rig2, and print it before the token")
 	c.Flags().Var(&o.pid, "pid", "keep the lock until process `PID` ends; in a script, $$ is its own")
 	c.Flags().Var(&o.grace, "grace", "with --pid: to stop the process, send SIGTERM, and SIGKILL after `D`"+graceLimit)
 	o.stop.addFlags(c, "with --pid: ", "the process")
 	c.Flags().Var(&o.maxRun, "max-run", "with --pid: stop the process after `D`")
 	c.Flags().BoolVar(&o.reentrant, "reentrant", false, "with --pid: if the process or a parent already holds this lock, reuse it")
 	c.Flags().StringVar(&o.tokenFile, "token-file", "", "also write the token to `FILE`; if the token in it still holds the lock and no step is running, renew that")
-	c.Flags().BoolVar(&o.json, "json", false, "print JSON: name, token, fence (the fencing token) and expires_in (seconds)")
+	c.Flags().BoolVar(&o.json, "json", false, "print JSON: name (with --pool: the member), token, fence (the fencing token) and expires_in (seconds)")
 	return c
 }
 
@@ -107,7 +114,7 @@ func (o *acquireOptions) parse(flags flagSet, args []string) error {
 		return &exitError{code: exitUsage, msg: fmt.Sprintf("expected one lock name, got %d arguments", len(args)), hint: hint}
 	}
 	o.name = args[0]
-	if err := checkName(o.name); err != nil || !flags.Changed("token-file") {
+	if err := cmp.Or(checkName(o.name), o.parsePool(flags)); err != nil || !flags.Changed("token-file") {
 		return err
 	}
 	return tokenFile{o.tokenFile, o.name}.check()
@@ -142,12 +149,13 @@ func (a *app) acquire(o *acquireOptions) error {
 	if err != nil {
 		return err
 	}
-	if !taken[0].Owned {
+	lock := taken[0]
+	if !lock.Owned {
 		a.ui.Detail(o.name, "the token in %s still holds the lock, which was renewed", o.tokenFile)
 	}
-	err = taken[0].HandOver(
-		func(g backend.Grant) error { return a.deliver(o, g, taken[0].Owned) },
-		func(why error) { a.ui.Warn(o.name, "could not be released, and expires after --ttl: %v", why) })
+	err = lock.HandOver(
+		func(g backend.Grant) error { return a.deliver(o, lock.Name, g, lock.Owned) },
+		func(why error) { a.ui.Warn(lock.Name, "could not be released, and expires after --ttl: %v", why) })
 	if early, ok := errors.AsType[*held.EarlyLossError](err); ok {
 		return lostToken(early)
 	}
@@ -155,14 +163,14 @@ func (a *app) acquire(o *acquireOptions) error {
 }
 
 // deliver prints the token, and tells a person when the lock expires. After an error, a new lock is released.
-func (a *app) deliver(o *acquireOptions, g backend.Grant, isNew bool) error {
-	err := o.printGrant(a.stdout, g)
+func (a *app) deliver(o *acquireOptions, name string, g backend.Grant, isNew bool) error {
+	err := o.printGrant(a.stdout, name, g)
 	if err != nil && isNew {
 		return &exitError{code: exitUnavailable, msg: fmt.Sprintf("cannot print the token, so the lock was released: %v", err)}
 	}
 	if err == nil && o.pid == 0 {
 		left := g.Lease.Sent.Add(g.Lease.TTL).Sub(boottime.Now()).Round(time.Second)
-		a.ui.Note(o.name, "the lock expires in %s, at %s, unless it is renewed. --ttl sets this time",
+		a.ui.Note(name, "the lock expires in %s, at %s, unless it is renewed. --ttl sets this time",
 			text.Short(left), time.Now().Add(left).Format(time.DateTime))
 	}
 	return err
@@ -183,9 +191,13 @@ func isNull(stream any) bool {
 	return err == nil && err2 == nil && os.SameFile(info, null)
 }
 
-func (o *acquireOptions) printGrant(out io.Writer, g backend.Grant) error {
+func (o *acquireOptions) printGrant(out io.Writer, name string, g backend.Grant) error {
 	if !o.json {
-		_, err := fmt.Fprintln(out, g.Token)
+		line := g.Token
+		if len(o.pool) > 0 {
+			line = name + " " + g.Token
+		}
+		_, err := fmt.Fprintln(out, line)
 		return err
 	}
 	return text.WriteJSON(out, struct {
@@ -193,5 +205,5 @@ func (o *acquireOptions) printGrant(out io.Writer, g backend.Grant) error {
 		Token     string  `json:"token"`
 		Fence     uint64  `json:"fence"`
 		ExpiresIn float64 `json:"expires_in"`
-	}{o.name, g.Token, g.Fence, g.Lease.Sent.Add(g.Lease.TTL).Sub(boottime.Now()).Seconds()}, false)
+	}{name, g.Token, g.Fence, g.Lease.Sent.Add(g.Lease.TTL).Sub(boottime.Now()).Seconds()}, false)
 }

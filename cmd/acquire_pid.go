@@ -95,7 +95,7 @@ func (a *app) reuseFor(o *acquireOptions, task background.Task, signals *runner.
 	case o.maxRun > 0:
 		a.ui.Warn(o.name, "--max-run has no effect, since an outer dlock keeps this lock")
 	}
-	return true, a.deliver(o, grant, false)
+	return true, a.deliver(o, o.name, grant, false)
 }
 
 // keep is the work of the background process.
@@ -145,7 +145,7 @@ func (a *app) keepLock(o *acquireOptions, link *background.Link, signals *runner
 			}
 		}
 		requests.Serve(c)
-		if err := a.deliver(o, lock.Grant(), true); err != nil {
+		if err := a.deliver(o, lock.Name, lock.Grant(), true); err != nil {
 			return err
 		}
 		a.ui.Flush()

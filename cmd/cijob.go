@@ -27,12 +27,32 @@ func (o *runOptions) jobToken(s settings) string {
 		return o.token.value
 	}
 	l, found := cijob.ByName(o.name)
-	namespace := lookup(s.flags, "namespace")
-	sameNamespace := namespace.by == notGiven || namespace.value == l.Namespace
-	if found && sameNamespace && s.usesDefaultLocks() {
+	if found && s.sameNamespace(l) && s.usesDefaultLocks() {
 		return l.Token
 	}
 	return ""
+}
+
+func (s settings) sameNamespace(l cijob.Lock) bool {
+	namespace := lookup(s.flags, "namespace")
+	return namespace.by == notGiven || namespace.value == l.Namespace
+}
+
+// useJobMember makes a reentrant run that names the pool of its job a step under the job's member. Such a run never takes
+// another member, since the earlier steps have worked with this one.
+func (o *runOptions) useJobMember(s settings) {
+	if l, found := cijob.ByPool(o.name); found && o.reentrant && s.sameNamespace(l) {
+		o.token.value = l.Token
+	}
+	o.name = jobLockName(o.name, o.token.value)
+}
+
+// jobLockName returns name, or the job's member if name is the pool from which the action got this token.
+func jobLockName(name, token string) string {
+	if l, found := cijob.ByToken(token); found && l.Pool == name {
+		return l.Name
+	}
+	return name
 }
 
 // keepsJobLock reports whether this process renews the lock of the action, and must release it in the end.

@@ -18,6 +18,7 @@ import (
 type jobOptions struct {
 	lockFlags
 	name      string
+	pool      members
 	reentrant bool
 	grace     duration
 	stop      stopFlags
@@ -117,5 +118,6 @@ func (o *jobOptions) plan(s settings, limits backend.Limits, who backend.Owner) 
 	ttl, err := s.chooseTTL(o.ttl, o.grace, leases)
 	req := o.request(o.name, who, ttl, grace)
 	waiting := acquire.Options{Wait: time.Duration(o.wait), MaxWaiters: int(o.maxWaiters), CheckParent: true}
-	return locks.Plan{Requests: []backend.Request{req}, Waiting: waiting}, cmp.Or(err, o.checkLimits(limits, req))
+	p := locks.Plan{Requests: []backend.Request{req}, Waiting: waiting, Pool: o.pool}
+	return p, cmp.Or(o.checkPoolWorks(limits), err, o.checkLimits(limits, req))
 }

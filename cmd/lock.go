@@ -180,7 +180,10 @@ func selfDeadlock(req backend.Request, h backend.Holder) error {
 	if h.Owner.Kind == backend.Detached {
 		e.msg = fmt.Sprintf("you already hold this lock (%v): a dlock run --token has started this process", h.Mode)
 	}
-	if h.Token == "" { // of --path or dlock flock
+	if h.Member != "" {
+		e.msg = "you already hold all members of this pool, through dlock acquire --pool"
+		e.hint = "release one first. Give parallel workers their own PID (pid=$BASHPID, then --pid $pid), or start them with dlock run --pool"
+	} else if h.Token == "" { // of --path or dlock flock
 		e.hint = "leave out the inner dlock, or lock another file"
 	} else if req.Detached {
 		e.hint = "use another lock name"

@@ -1,12 +1,14 @@
 package cmd
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"slices"
 	"strings"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/locks"
 )
 
 const (
@@ -32,8 +34,19 @@ func (m *members) String() string { return strings.Join(*m, ",") }
 // Type is part of pflag.Value.
 func (*members) Type() string { return "list" }
 
+var (
+	poolConflicts = []conflict{
+		{"pool", "slots shared exclusive e", "a pool has one slot for each member"},
+		{"pool", "cron once-per replace supersede", "that flag needs an exclusive lock"},
+	}
+	acquirePoolConflicts = []conflict{
+		{"pool", "token-file", "the file has no room for the member; redirect the output instead"},
+		{"pool", "reentrant", "pass the member and its token to the inner script instead"},
+	}
+)
+
 // usePool makes a pool a lock with one slot for each member.
-func (o *runOptions) usePool() error {
+func (o *jobOptions) usePool() error {
 	switch {
 	case len(o.pool) == 0:
 		return nil
@@ -47,6 +60,31 @@ func (o *runOptions) usePool() error {
 	return nil
 }
 
+// parsePool checks the --pool of dlock acquire. Scripts pass its output on without quotes, as in "dlock release $lease".
+func (o *acquireOptions) parsePool(flags flagSet) error {
+	names := append([]string{o.name}, o.pool...)
+	if err := cmp.Or(checkConflicts(flags, poolConflicts, acquirePoolConflicts), o.usePool(), checkDistinctNames(names)); err != nil {
+		return err
+	}
+	for _, member := range o.pool {
+		if strings.ContainsAny(member, " *?[") || strings.HasPrefix(member, "-") {
+			return &exitError{
+				code: exitUsage, lock: o.name,
+				msg:  fmt.Sprintf("--pool: the member %q has a space, a wildcard or a leading dash, which would break dlock release $lease", member),
+				hint: "use plain names, separated by commas: --pool rig1,rig2,rig3",
+			}
+		}
+	}
+	return nil
+}
+
+func (o *jobOptions) checkPoolWorks(limits backend.Limits) error {
+	if len(o.pool) > 0 && !slices.Contains(limits.Modes, backend.Slots) {
+		return usageError("--pool does not work with the lock service %s://, which has no --slots", limits.Kind)
+	}
+	return nil
+}
+
 // checkLocks refuses the further locks of a run if the service cannot hold them.
 func (o *runOptions) checkLocks(limits backend.Limits) error {
 	n, most := 1+len(o.also)+len(o.alsoShared)+min(len(o.pool), 1), mostLocks
@@ -56,8 +94,6 @@ func (o *runOptions) checkLocks(limits backend.Limits) error {
 	switch {
 	case len(o.alsoShared) > 0 && !slices.Contains(limits.Modes, backend.Shared):
 		return usageError("--also-shared does not work with the lock service %s://; use --also", limits.Kind)
-	case len(o.pool) > 0 && !slices.Contains(limits.Modes, backend.Slots):
-		return usageError("--pool does not work with the lock service %s://, which has no --slots", limits.Kind)
 	case n > most:
 		return &exitError{
 			code: exitUsage, lock: o.name, msg: fmt.Sprintf("a run may take at most %d locks on this lock service, not %d", most, n),
@@ -67,9 +103,13 @@ func (o *runOptions) checkLocks(limits backend.Limits) error {
 	return nil
 }
 
-// checkInheritedMember refuses to reuse the slot of an outer run that has no member of this pool.
-func (o *runOptions) checkInheritedMember() error {
-	if len(o.pool) > 0 && !slices.Contains(o.pool, os.Getenv("DLOCK_SLOT")) {
+// checkInheritedMember refuses to reuse the lock of an outer run that has no member of this pool.
+func (o *runOptions) checkInheritedMember(outer locks.Lock) error {
+	member := os.Getenv("DLOCK_SLOT")
+	if outer.Member {
+		member = outer.Name
+	}
+	if len(o.pool) > 0 && !slices.Contains(o.pool, member) {
 		return usageError("--reentrant: the outer run holds this lock, but no member of this --pool")
 	}
 	return nil

@@ -163,12 +163,12 @@ func newRunSummary(name string) *runSummary {
 func (s *runSummary) acquired(locks []session.Lock) {
 	g := locks[0].Grant()
 	s.lockSummary = &lockSummary{Fence: g.Fence, Token: g.Token, taken: boottime.Now()}
-	for _, l := range locks[1:] {
+	for i, l := range locks {
 		if l.Member {
 			s.Slot = l.Name
-			continue
+		} else if i > 0 {
+			s.Also = append(s.Also, alsoSummary{l.Name, l.Mode.String(), l.Grant().Fence, l.Grant().Token})
 		}
-		s.Also = append(s.Also, alsoSummary{l.Name, l.Mode.String(), l.Grant().Fence, l.Grant().Token})
 	}
 }
 

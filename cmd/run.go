@@ -76,6 +76,7 @@ func (a *app) run(o *runOptions, summary *runSummary) error {
 	line.WarnMissingName(a.ui)
 	a.warnOfSchedule(o)
 	command := session.Job{Path: path, Command: o.command, Env: os.Environ()} // it keeps the variables of its CI step
+	o.useJobMember(a.settings)
 	followJobToken(a.ui, o.jobToken(a.settings))
 	service, t, err := a.service()
 	if err != nil {
@@ -96,7 +97,7 @@ func (a *app) run(o *runOptions, summary *runSummary) error {
 		if taken[0].Owned {
 			return nil
 		}
-		return o.checkInheritedMember()
+		return o.checkInheritedMember(taken[0])
 	}})
 	summary.released(out.Renewals)
 	if busy, ok := errors.AsType[*exitError](err); ok && busy.refusal != nil && o.oncePer.cron != "" {

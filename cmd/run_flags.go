@@ -27,7 +27,6 @@ type runOptions struct {
 	token      tokenSource
 	also       []string
 	alsoShared []string
-	pool       members
 	minHold    duration
 
 	command     []string
@@ -61,8 +60,10 @@ func (o *runOptions) addFlags(c *cobra.Command) {
 	hide(flags, "command", func() { flags.StringP("command", "c", "", "") }) // with --path, no name ends the flags
 }
 
-// runConflicts lists flags of dlock run with those that they exclude.
-var runConflicts = []struct{ flag, others, why string }{
+// conflict is a flag with those that it excludes.
+type conflict struct{ flag, others, why string }
+
+var runConflicts = []conflict{
 	{"token", "token-file", "each names the token"},
 	{"token", takingFlags, "dlock acquire has already taken the lock"},
 	{"token-file", takingFlags, "dlock acquire has already taken the lock"},
@@ -70,8 +71,6 @@ var runConflicts = []struct{ flag, others, why string }{
 	{"path", "cron once-per min-hold slots pool replace supersede reentrant reason", "dlock stores nothing about such a lock"},
 	{"also", singleLockFlags, "that flag is for a run with one lock"},
 	{"also-shared", singleLockFlags, "that flag is for a run with one lock"},
-	{"pool", "slots shared exclusive e", "a pool has one slot for each member"},
-	{"pool", "cron once-per replace supersede", "that flag needs an exclusive lock"},
 	{"cron", "replace", "the stopped run would count"},
 	{"once-per", "replace", "the stopped run would count"},
 	{"reentrant", "min-hold", "the outer run decides how long the lock is held"},
@@ -82,8 +81,8 @@ const (
 	singleLockFlags = "replace supersede max-waiters reentrant"
 )
 
-func checkRunConflicts(flags flagSet) error {
-	for _, c := range runConflicts {
+func checkConflicts(flags flagSet, lists ...[]conflict) error {
+	for _, c := range slices.Concat(lists...) {
 		for other := range strings.FieldsSeq(c.others) {
 			if isOn(flags, c.flag) && isOn(flags, other) {
 				return usageError("--%s and --%s exclude each other: %s", c.flag, other, c.why)
@@ -104,7 +103,7 @@ func (o *runOptions) parse(flags flagSet, args []string) error {
 	if err := o.report.open(flags); err != nil {
 		return err
 	}
-	if err := cmp.Or(o.check(flags), o.oncePer.check(flags, o.wait), fromVariables(flags, jobVariables...), checkRunConflicts(flags), o.checkValues(flags)); err != nil {
+	if err := cmp.Or(o.check(flags), o.oncePer.check(flags, o.wait), fromVariables(flags, jobVariables...), checkConflicts(flags, runConflicts, poolConflicts), o.checkValues(flags)); err != nil {
 		return err
 	}
 	o.useCronDefaults(flags)
@@ -142,7 +141,10 @@ func (o *runOptions) checkValues(flags flagSet) error {
 
 // checkNames refuses invalid names, and a run that would wait for itself.
 func (o *runOptions) checkNames() error {
-	names := slices.Concat([]string{o.name}, o.also, o.alsoShared, o.pool)
+	return checkDistinctNames(slices.Concat([]string{o.name}, o.also, o.alsoShared, o.pool))
+}
+
+func checkDistinctNames(names []string) error {
 	for i, name := range names {
 		if err := checkName(name); err != nil {
 			return err

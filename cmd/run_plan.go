@@ -13,9 +13,7 @@ import (
 // plan describes the locks of dlock run.
 func (o *runOptions) plan(s settings, limits backend.Limits) (locks.Plan, error) {
 	if o.token.value != "" {
-		ttl, err := s.changedTTL(o.ttl, o.grace, limits)
-		req := backend.Request{Name: o.name, Grace: time.Duration(o.grace)}
-		return locks.Plan{Requests: []backend.Request{req}, Token: o.token.value, Step: locks.Step{TTL: ttl}}, err
+		return o.stepPlan(s, limits)
 	}
 	p, err := o.jobOptions.plan(s, limits, owner.Self(backend.Run, o.command, o.reason))
 	add := func(names []string, kind backend.Kind) {
@@ -32,8 +30,17 @@ func (o *runOptions) plan(s settings, limits backend.Limits) (locks.Plan, error)
 	p.Command = o.command
 	p.Schedule = o.oncePer.options
 	p.MinHold = time.Duration(o.minHold)
-	p.Pool = o.pool
 	return p, cmp.Or(o.checkLocks(limits), err)
+}
+
+// stepPlan describes a run under the lock of a token.
+func (o *runOptions) stepPlan(s settings, limits backend.Limits) (p locks.Plan, err error) {
+	p.Requests = []backend.Request{{Name: o.name, Grace: time.Duration(o.grace)}}
+	p.Token = o.token.value
+	if !o.reentrant { // its --ttl is meant only for a new lock
+		p.Step.TTL, err = s.changedTTL(o.ttl, o.grace, limits)
+	}
+	return p, err
 }
 
 // withStepWarnings returns a step that warns if the service does not learn of its start or its end.

@@ -59,7 +59,11 @@ func (f *tokenFlags) parse(command string, flags flagSet, args []string, s setti
 	if want == 2 {
 		f.token.value = args[1]
 	}
-	return cmp.Or(checkName(f.name), f.token.read(flags, f.name, isOn(flags, "force")))
+	if err := cmp.Or(checkName(f.name), f.token.read(flags, f.name, isOn(flags, "force"))); err != nil {
+		return err
+	}
+	f.name = jobLockName(f.name, f.token.value)
+	return nil
 }
 
 // tokenFailed explains why a token could not be used, and names the current holder.

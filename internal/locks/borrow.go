@@ -41,7 +41,12 @@ func (a *Attempt) borrow(ctx context.Context) ([]Lock, error) {
 	if err != nil {
 		return nil, err
 	}
-	return a.keepUnowned(ctx, hold, h.Mode)
+	locks, err := a.keepUnowned(ctx, hold, h.Mode)
+	if err != nil {
+		return nil, err
+	}
+	locks[0].Member = isMember(a.name(), h)
+	return locks, nil
 }
 
 // keepUnowned keeps a lock that another dlock has taken.

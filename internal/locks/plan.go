@@ -42,6 +42,8 @@ type Plan struct {
 	Schedule schedule.Options
 	MinHold  time.Duration // of the first lock, and of its member
 	Pool     []string      // the members, if the first lock has a slot for each
+
+	member backend.Request // what the requests for the members have in common
 }
 
 // Check is Limits.Check for a request that has no token yet.
@@ -60,6 +62,10 @@ func (s *Service) complete(p Plan) Plan {
 	}
 	if len(p.Pool) > 0 {
 		p.Requests[0].Owner.Pool = p.Requests[0].Name
+		p.member = p.Requests[0]
+	}
+	if p.keepsOnlyMember() {
+		p.Requests[0] = waitingSlot(p.Requests[0], limits)
 	}
 	if p.Token != "" {
 		p.Requests[0].NoWait = true // a step never waits for its lock, so it gets no wait's patience

@@ -47,6 +47,9 @@ func (a *Attempt) awaitMember(ctx context.Context, slot Lock) (Lock, error) {
 	for {
 		pause := pauses.Next()
 		v := a.viewPool(ctx, slot.Grant().Fence)
+		if own := a.ownMembers(v.holders); len(own) == len(a.plan.Pool) {
+			return Lock{}, a.failed(&acquire.ParentError{Holder: own[0]})
+		}
 		allowed := reserved.allows(v)
 		l, err := Lock{}, error(&backend.BusyError{Holders: v.holders, Ahead: v.ahead})
 		if allowed {
@@ -67,7 +70,7 @@ func (a *Attempt) awaitMember(ctx context.Context, slot Lock) (Lock, error) {
 			told = true
 			a.plan.Waiting.ProgressOf(req.Name).Waiting(backend.Wait{Holders: busy.Holders, Ahead: busy.Ahead})
 		}
-		if v.ahead == 0 && pause >= worthAQueue {
+		if v.ahead == 0 && pause >= worthAQueue && !a.plan.keepsOnlyMember() {
 			queues.join(ctx, a, v.holders)
 		}
 		select {
@@ -123,14 +126,14 @@ func (a *Attempt) tryMembers(ctx context.Context, names []string) (Lock, error) 
 }
 
 func (a *Attempt) memberRequest(name string) backend.Request {
-	req := a.plan.Requests[0]
+	req := a.plan.member
 	req.Name = name
 	req.Mode = backend.Mode{Kind: backend.Exclusive}
 	return req
 }
 
 func (a *Attempt) acquireMember(ctx context.Context, req backend.Request, progress func(string) acquire.Progress) (Lock, error) {
-	options := acquire.Options{Progress: progress}
+	options := acquire.Options{Progress: progress, OnToken: a.plan.Waiting.OnToken}
 	taken, err := acquire.Ask(a.service.b, []backend.Request{req}, options).Take(ctx)
 	if err != nil {
 		return Lock{}, err
@@ -140,16 +143,16 @@ func (a *Attempt) acquireMember(ctx context.Context, req backend.Request, progre
 	return l, nil
 }
 
-// holdersOf returns the holders of each lock that can be read now.
-func (a *Attempt) holdersOf(ctx context.Context, names []string) map[string][]backend.Holder {
+// statesOf returns the state of each lock that can be read now.
+func (a *Attempt) statesOf(ctx context.Context, names []string) map[string]backend.Status {
 	ctx, cancel := context.WithTimeout(ctx, acquire.AnswerLimit)
 	defer cancel()
 	list, _ := a.service.inspect(ctx, names...)
-	holders := map[string][]backend.Holder{}
+	states := map[string]backend.Status{}
 	for _, st := range list {
-		holders[st.Name] = st.Holders
+		states[st.Name] = st
 	}
-	return holders
+	return states
 }
 
 // showMembers puts the holders of the members into an error that says that all slots of a pool are taken. If a member is free,
@@ -157,6 +160,9 @@ func (a *Attempt) holdersOf(ctx context.Context, names []string) map[string][]ba
 func (a *Attempt) showMembers(ctx context.Context, err error) {
 	failed, ok := errors.AsType[*acquire.LockError](err)
 	if !ok || len(a.plan.Pool) == 0 || failed.Request.Name != a.name() {
+		return
+	}
+	if errors.Is(context.Cause(ctx), err) { // limitPoolQueue has named the members
 		return
 	}
 	var busy *backend.BusyError

@@ -1,6 +1,7 @@
 package locks
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -10,7 +11,7 @@ import (
 	"github.com/dlock/dlock/internal/locks/acquire"
 )
 
-// While a member is out of service, more runs have a slot than can have a member. The fencing tokens of their slots give their
+// While dlock acquire holds a member, more runs have a slot than can have a member. The fencing tokens of their slots give their
 // order. Each run leaves one free member to each run ahead of it, and the first run also waits in the queues of the members.
 // Only the order depends on this. The lock of the member keeps it exclusive.
 
@@ -19,28 +20,60 @@ type poolView struct {
 	free, busy []string         // members, in the order of --pool
 	holders    []backend.Holder // of the busy members
 	ahead      int              // runs that have an earlier slot, and no member yet
+	waiters    []backend.Waiter // all runs without a member in their order, with a slot or not
 }
 
 // viewPool reads the slots and the members, for the run whose slot has this fencing token. A member that cannot be read
 // counts as free, so the request for it reports why.
 func (a *Attempt) viewPool(ctx context.Context, fence uint64) (v poolView) {
-	holders := a.holdersOf(ctx, append([]string{a.name()}, a.plan.Pool...))
+	states := a.statesOf(ctx, append([]string{a.name()}, a.plan.Pool...))
 	for _, name := range a.plan.Pool {
-		if len(holders[name]) == 0 {
+		if len(states[name].Holders) == 0 {
 			v.free = append(v.free, name)
 		} else {
 			v.busy = append(v.busy, name)
-			v.holders = append(v.holders, ofMember(name, holders[name])...)
+			v.holders = append(v.holders, ofMember(name, states[name].Holders)...)
 		}
 	}
-	for _, h := range holders[a.name()] {
+	slots := states[a.name()]
+	slices.SortFunc(slots.Holders, func(x, y backend.Holder) int { return cmp.Compare(x.Fence, y.Fence) })
+	for _, h := range slots.Holders {
 		needsMember := h.Owner.Pool == a.name() && h.Owner.Kind == backend.Run
 		hasMember := slices.ContainsFunc(v.holders, func(m backend.Holder) bool { return sameRun(m.Owner, h.Owner) })
-		if needsMember && !hasMember && h.Fence < fence {
+		if !needsMember || hasMember {
+			continue
+		}
+		v.waiters = append(v.waiters, backend.Waiter{Owner: h.Owner, Waiting: h.Held})
+		if h.Fence < fence {
 			v.ahead++
 		}
 	}
+	v.waiters = append(v.waiters, slots.Waiters...)
 	return v
+}
+
+// queue returns the pool as one lock, without the waiters that are about to start.
+func (v poolView) queue() backend.Status {
+	starting := len(v.free)
+	for _, h := range v.holders {
+		if h.Owner.Watched && h.Held >= 0 && h.Held < memberPoll { // its keeper may still have a slot, under another PID
+			starting++
+		}
+	}
+	return backend.Status{Holders: v.holders, Waiters: v.waiters[min(starting, len(v.waiters)):]}
+}
+
+// limitPoolQueue returns a context that ends if --max-waiters others are ahead in a pool. The queue of the slots alone does
+// not show that, since a run with a slot may wait too.
+func (a *Attempt) limitPoolQueue(ctx context.Context) (_ context.Context, stop func()) {
+	most := a.plan.Waiting.MaxWaiters
+	if len(a.plan.Pool) == 0 || most == 0 {
+		return ctx, func() {}
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	queue := func(ctx context.Context) backend.Status { return a.viewPool(ctx, 0).queue() }
+	go acquire.LimitQueue(ctx, a.plan.Requests[0], most, queue, func(err error) { cancel(a.failed(err)) })
+	return ctx, func() { cancel(nil) }
 }
 
 // reservation limits how long a run leaves free members to the runs ahead of it. Those may have crashed, be suspended, or wait

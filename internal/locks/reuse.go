@@ -22,11 +22,15 @@ var ErrNotInJob = errors.New("does not run under the dlock that holds this lock"
 // reuse keeps the lock if a dlock that started this process holds it. Otherwise it returns no lock. The error is an
 // *acquire.ParentError if the lock is held in a mode that allows less than the request asks for.
 func (a *Attempt) reuse(ctx context.Context) ([]Lock, error) {
-	hold, _, err := a.outer(ctx)
-	if hold == nil || err != nil {
+	switch hold, _, err := a.outer(ctx); {
+	case err != nil:
 		return nil, err
+	case hold != nil:
+		return a.keepUnowned(ctx, hold, a.plan.Requests[0].Mode)
+	case len(a.plan.Pool) > 0:
+		return a.reuseMember(ctx)
 	}
-	return a.keepUnowned(ctx, hold, a.plan.Requests[0].Mode)
+	return nil, nil
 }
 
 // JoinOuter makes an outer dlock keep its lock for a script and its subshells too, which then need no keeper. It returns
@@ -69,10 +73,7 @@ func (a *Attempt) outer(ctx context.Context) (backend.Hold, backend.Holder, erro
 	if err = cmp.Or(err, st.Err); err != nil {
 		return nil, backend.Holder{}, err
 	}
-	h, found := owner.Enclosing(st.Holders, os.Getpid())
-	if !found {
-		h, found = acquire.Inherited(st.Holders)
-	}
+	h, found := enclosing(st.Holders)
 	if !found || h.Owner.MinHold {
 		return nil, h, nil
 	}
@@ -90,6 +91,14 @@ func (a *Attempt) outer(ctx context.Context) (backend.Hold, backend.Holder, erro
 		return nil, h, nil
 	}
 	return hold, h, err
+}
+
+// enclosing finds the holder under whose lock this process runs.
+func enclosing(holders []backend.Holder) (backend.Holder, bool) {
+	if h, found := owner.Enclosing(holders, os.Getpid()); found {
+		return h, true
+	}
+	return acquire.Inherited(holders)
 }
 
 // outerHold is a lock that another dlock of this host keeps. That dlock also stops this process in time.

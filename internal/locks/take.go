@@ -21,7 +21,7 @@ type Lock struct {
 	Owned    bool          // this run has taken the lock, and must release it
 	Schedule *schedule.Job // nil unless Owned
 	MinHold  time.Duration // after a command, the lock stays taken until so long after its grant
-	Member   bool          // of the pool whose slot is the first lock
+	Member   bool          // of a pool
 }
 
 // ErrNoMinHold means that the locks of a service end with their process.
@@ -64,9 +64,9 @@ func (a *Attempt) looking() tries {
 	return a.service.outlasting(patience.Looking(a.plan.Requests[0], a.plan.Waiting.Wait))
 }
 
-// Take returns the locks of the run in the order of the requests, with the member of a pool last. If the plan allows it,
-// Take uses a lock that is taken already. Otherwise it acquires all locks or none. The error is an *acquire.LockError,
-// ErrNoMinHold, or the cause for which ctx was cancelled. Take may be called again.
+// Take returns the locks of the run in the order of the requests, with the member of a pool last. dlock acquire gets only
+// that member. If the plan allows it, Take uses a lock that is taken already. Otherwise it acquires all locks or none. The error
+// is an *acquire.LockError, ErrNoMinHold, or the cause for which ctx was cancelled. Take may be called again.
 func (a *Attempt) Take(ctx context.Context) ([]Lock, error) {
 	for answered := false; ; answered = true {
 		locks, err := a.existing(ctx)
@@ -116,6 +116,8 @@ func (a *Attempt) waitIsOver() bool {
 
 func (a *Attempt) takeOnce(ctx context.Context) ([]Lock, error) {
 	a.queued = true
+	ctx, stop := a.limitPoolQueue(ctx)
+	defer stop()
 	taken, err := a.waiting.Take(ctx)
 	if err != nil {
 		a.showMembers(ctx, err)
@@ -139,7 +141,7 @@ func (a *Attempt) takeOnce(ctx context.Context) ([]Lock, error) {
 		return nil, a.failed(err)
 	}
 	if a.plan.Requests[0].Detached {
-		_ = await(ctx, 0, func(ctx context.Context) error { return schedule.NoteUse(ctx, a.service.b, locks[0].Name) })
+		a.noteUse(ctx, locks[0].Name)
 	}
 	if len(a.plan.Pool) == 0 {
 		return locks, nil
@@ -150,7 +152,19 @@ func (a *Attempt) takeOnce(ctx context.Context) ([]Lock, error) {
 		return nil, err
 	}
 	member.Owned = true
-	return append(locks, member), nil
+	if !a.plan.keepsOnlyMember() {
+		return append(locks, member), nil
+	}
+	a.dropSlot(ctx, locks[0])
+	if a.plan.member.Detached {
+		a.noteUse(ctx, member.Name)
+	}
+	return []Lock{member}, nil
+}
+
+// noteUse lets dlock forget find a lock that will have no last run.
+func (a *Attempt) noteUse(ctx context.Context, name string) {
+	_ = await(ctx, 0, func(ctx context.Context) error { return schedule.NoteUse(ctx, a.service.b, name) })
 }
 
 // Undo releases locks under which no work was done.

@@ -30,6 +30,12 @@ func newQueueLimit(most int, req backend.Request) queueLimit {
 	return queueLimit{most, time.Now(), max(deadWaiterStays, 2*req.WaitingTTL()+listedWithin)}
 }
 
+// LimitQueue enforces Options.MaxWaiters for a queue that spans several locks. It calls leave with a *QueueFullError.
+func LimitQueue(ctx context.Context, req backend.Request, most int, queue func(context.Context) backend.Status, leave func(error)) {
+	look := func(ctx context.Context) (view, error) { return viewOf(queue(ctx), req), nil }
+	newQueueLimit(most, req).watch(ctx, look, leave)
+}
+
 // admit returns a *QueueFullError if this run need not begin to wait.
 func (q queueLimit) admit(ctx context.Context, look looker, wait backend.Wait) error {
 	if q.most == 0 || wait.Ahead < q.most {

@@ -45,9 +45,13 @@ func newLooker(b backend.Backend, req backend.Request) looker {
 		ctx, cancel := context.WithTimeout(ctx, AnswerLimit)
 		defer cancel()
 		s, err := Inspect(ctx, b, req.Name)
-		self := slices.IndexFunc(s.Waiters, func(w backend.Waiter) bool { return isSame(w.Owner, req.Owner) })
-		return view{s.Holders, s.Waiters, s.Period, self}, err
+		return viewOf(s, req), err
 	}
+}
+
+func viewOf(s backend.Status, req backend.Request) view {
+	self := slices.IndexFunc(s.Waiters, func(w backend.Waiter) bool { return isSame(w.Owner, req.Owner) })
+	return view{s.Holders, s.Waiters, s.Period, self}
 }
 
 func isSame(a, b backend.Owner) bool { return a.Host == b.Host && owner.SameProcess(a, b) }

@@ -16,6 +16,7 @@ import (
 // Lock is an entry of DLOCK_JOB_LOCKS.
 type Lock struct {
 	Name      string `json:"name"`
+	Pool      string `json:"pool"`      // set if Name is a member of this pool
 	Namespace string `json:"namespace"` // empty for the default
 	Token     string `json:"token"`
 	Dir       string `json:"dir"` // has the files of action/files.js
@@ -30,6 +31,9 @@ func ByToken(token string) (Lock, bool) { return find(func(l Lock) bool { return
 
 // ByName returns the lock with this name that the job has taken last.
 func ByName(name string) (Lock, bool) { return find(func(l Lock) bool { return l.Name == name }) }
+
+// ByPool returns the member of this pool that the job has taken last.
+func ByPool(pool string) (Lock, bool) { return find(func(l Lock) bool { return l.Pool == pool }) }
 
 func find(fits func(Lock) bool) (Lock, bool) {
 	var locks []Lock
