@@ -85,7 +85,7 @@ func newAcquireCmd(a *app, runF func(*acquireOptions) error) *cobra.Command {
 	c.Flags().Var(&o.grace, "grace", "with --pid: to stop the process, send SIGTERM, and SIGKILL after `D`"+graceLimit)
 	o.stop.addFlags(c, "with --pid: ", "the process")
 	c.Flags().Var(&o.maxRun, "max-run", "with --pid: stop the process after `D`")
-	c.Flags().BoolVar(&o.reentrant, "reentrant", false, "with --pid: if the process or a parent already holds this lock, reuse it")
+	c.Flags().BoolVar(&o.reentrant, "reentrant", false, "with --pid: if the process or a parent already holds this lock, reuse it, and print a token that release ignores")
 	c.Flags().StringVar(&o.tokenFile, "token-file", "", "also write the token to `FILE`; if the token in it still holds the lock and no step is running, renew that")
 	c.Flags().BoolVar(&o.json, "json", false, "print JSON: name (with --pool: the member), token, fence (the fencing token) and expires_in (seconds)")
 	return c

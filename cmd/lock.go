@@ -73,6 +73,8 @@ func (a *app) take(service *locks.Service, plan locks.Plan, f *lockFlags, signal
 		switch _, own := errors.AsType[*acquire.ParentError](failed.Err); {
 		case own && len(plan.Requests) > 1:
 			e.hint = "leave this lock out, or use another lock name" // --also refuses --reentrant
+		case own && attempt.KeepsOnlyMember():
+			e.hint = "use the member that you have. Parallel workers need " + ownPID // acquire --pool refuses --reentrant
 		case e.outcome == outcomeBusy && attempt.FileInUse():
 			a.settings.explainFileInUse(e)
 		case e.outcome == outcomeBusy && plan.Periodic():
@@ -133,7 +135,7 @@ func (a *app) notAcquired(req backend.Request, f *lockFlags, err error) error {
 		return &exitError{code: exitUsage, msg: "--token-file: " + err.Error(), hint: "leave out --pid, or first: " + a.settings.withTokenFile("release", req.Name)}
 	}
 	if parent, ok := errors.AsType[*acquire.ParentError](err); ok {
-		return selfDeadlock(req, parent.Holder)
+		return a.settings.selfDeadlock(req, parent.Holder)
 	}
 	if late, ok := errors.AsType[*acquire.TimeoutError](err); ok {
 		return a.gaveUp(req, f, late.Busy, "not acquired within "+f.wait.String())
@@ -167,29 +169,5 @@ func (a *app) gaveUp(req backend.Request, f *lockFlags, busy *backend.BusyError,
 	e := a.busy(req.Name, busy, int(f.busyCode))
 	e.msg = reason + ", " + e.msg
 	e.hint = "for details: " + a.settings.inspectBusy(req.Name, busy)
-	return e
-}
-
-// selfDeadlock returns the error for a lock that a parent of this process already holds.
-func selfDeadlock(req backend.Request, h backend.Holder) error {
-	e := &exitError{
-		code: exitUsage, lock: req.Name,
-		msg:  fmt.Sprintf("you already hold this lock (%[2]v): pid %[1]d, which started this process, has it", h.Owner.PID, h.Mode),
-		hint: "to use the same lock, add --reentrant",
-	}
-	if h.Owner.Kind == backend.Detached {
-		e.msg = fmt.Sprintf("you already hold this lock (%v): a dlock run --token has started this process", h.Mode)
-	}
-	if h.Member != "" {
-		e.msg = "you already hold all members of this pool, through dlock acquire --pool"
-		e.hint = "release one first. Give parallel workers their own PID (pid=$BASHPID, then --pid $pid), or start them with dlock run --pool"
-	} else if h.Token == "" { // of --path or dlock flock
-		e.hint = "leave out the inner dlock, or lock another file"
-	} else if req.Detached {
-		e.hint = "use another lock name"
-	} else if !h.Mode.Covers(req.Mode) {
-		e.hint = fmt.Sprintf("take the outer lock as %v, or use another lock name", req.Mode)
-	}
-	explainJobDeadlock(e, req, h)
 	return e
 }

@@ -3,12 +3,14 @@ package cmd
 import (
 	"context"
 	"errors"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/dlock/dlock/internal/locks"
 	"github.com/dlock/dlock/internal/text"
+	"github.com/dlock/dlock/runner"
 )
 
 // releaseOptions are the options of dlock release.
@@ -23,7 +25,8 @@ const releaseExamples = `  dlock release deploy "$token"             release a l
 
 const releaseLong = `Release a lock that dlock acquire has taken. Running steps of dlock run --token
 are stopped first. A lock with --pid can be released on the host of its script,
-which then goes on without the lock.
+which then goes on without the lock. With the token of an inner acquire
+--reentrant, release succeeds and leaves the lock to the outer holder.
 
 With --force, take the lock away from its holder. If it has several, add a
 TOKEN: dlock inspect shows it, and its first characters are enough. A lock of
@@ -80,6 +83,10 @@ func (o *releaseOptions) parse(flags flagSet, args []string, s settings) error {
 }
 
 func (a *app) release(o *releaseOptions) error {
+	if o.token.inner {
+		a.ui.Detail(o.name, "left to the outer holder, since this token is from an inner dlock acquire --reentrant")
+		return nil
+	}
 	service, _, err := a.service()
 	if err != nil {
 		return err
@@ -92,6 +99,8 @@ func (a *app) releaseToken(service *locks.Service, name, token string) error {
 	switch err := service.Release(context.Background(), name, token, a.stepProgress(name)); {
 	case errors.Is(err, locks.ErrInStep):
 		return usageError("%v; release the lock after that step", err)
+	case err != nil && strings.HasPrefix(err.Error(), runner.ErrInUse.Error()): // the keeper sends only the text
+		return &exitError{code: exitUnavailable, msg: err.Error(), hint: "wait for that process first, or let the lock end with the script"}
 	case err != nil:
 		return a.tokenFailed(service, name, token, err)
 	}

@@ -58,7 +58,11 @@ func (a *app) renew(o *renewOptions) error {
 	if err != nil {
 		return err
 	}
-	grant, err := service.Renew(context.Background(), o.name, o.token.value, ttl)
+	renew := service.Renew
+	if o.token.inner {
+		renew = service.RenewInner
+	}
+	grant, err := renew(context.Background(), o.name, o.token.value, ttl)
 	if errors.Is(err, backend.ErrRunning) {
 		return usageError("%v, which renews it automatically", err)
 	}

@@ -92,14 +92,19 @@ func (a *app) run(o *runOptions, summary *runSummary) error {
 		return err
 	}
 	plan.Step = withStepWarnings(plan.Step, a.ui, o.name)
+	var detached bool // the run is a step under a lock without --pid
 	out, err := j.do(service, t, work{plan: plan, command: command, acquired: func(taken []locks.Lock) error {
 		summary.acquired(taken)
 		if taken[0].Owned {
 			return nil
 		}
+		detached = taken[0].Lease().Ends()
 		return o.checkInheritedMember(taken[0])
 	}})
 	summary.released(out.Renewals)
+	if detached {
+		a.restoreTokenFile(o.token, o.name)
+	}
 	if busy, ok := errors.AsType[*exitError](err); ok && busy.refusal != nil && o.oncePer.cron != "" {
 		return a.excuseBusy(o, summary, busy)
 	}

@@ -37,6 +37,7 @@ func (o *runOptions) plan(s settings, limits backend.Limits) (locks.Plan, error)
 func (o *runOptions) stepPlan(s settings, limits backend.Limits) (p locks.Plan, err error) {
 	p.Requests = []backend.Request{{Name: o.name, Grace: time.Duration(o.grace)}}
 	p.Token = o.token.value
+	p.Step.Inner = o.token.inner
 	if !o.reentrant { // its --ttl is meant only for a new lock
 		p.Step.TTL, err = s.changedTTL(o.ttl, o.grace, limits)
 	}

@@ -14,7 +14,11 @@ import (
 
 // tokenSource is a token from the command line or from --token-file. It is never read from the environment, so that a
 // command cannot release its own lock by accident.
-type tokenSource struct{ value, file string }
+type tokenSource struct {
+	value string // after read, the token of the holder
+	file  string
+	inner bool // the user gave the token of an inner dlock acquire --reentrant
+}
 
 func (t *tokenSource) addFileFlag(flags flagSet) {
 	flags.StringVar(&t.file, "token-file", "", "read the token of dlock acquire from `FILE`")
@@ -30,6 +34,7 @@ func (t *tokenSource) read(flags flagSet, name string, short bool) (err error) {
 	if t.value == "" {
 		return usageError("the token is empty")
 	}
+	t.value, t.inner = locks.OuterToken(t.value)
 	return nil
 }
 

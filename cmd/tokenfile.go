@@ -16,6 +16,7 @@ import (
 	"github.com/dlock/dlock/internal/atomicfile"
 	"github.com/dlock/dlock/internal/envfile"
 	"github.com/dlock/dlock/internal/limited"
+	"github.com/dlock/dlock/internal/locks"
 	"github.com/dlock/dlock/internal/text"
 )
 
@@ -98,6 +99,21 @@ func (f tokenFile) Swap(old, token string) (bool, error) {
 		return false, err
 	}
 	return true, f.Write(token)
+}
+
+// restoreTokenFile puts the token of a step back into its file, if a dlock acquire --reentrant in that step has replaced it.
+// A lock without --pid does not end with its script, so dlock release needs that token.
+func (a *app) restoreTokenFile(t tokenSource, name string) {
+	if info, err := os.Stat(t.file); err != nil || !info.Mode().IsRegular() || t.inner {
+		return
+	}
+	now, _ := tokenFile{t.file, name}.Read() // dlock release reports a damaged file
+	if outer, wasInner := locks.OuterToken(now); !wasInner || outer != t.value {
+		return
+	}
+	if err := atomicfile.WritePrivate(t.file, []byte(t.value+"\n")); err != nil {
+		a.ui.Warn(name, "--token-file keeps the token of an inner script, so the lock will stay until it expires: %v", err)
+	}
 }
 
 // lockBriefly keeps other dlocks from writing a token into a directory, until dir is closed. It gives up after two seconds,

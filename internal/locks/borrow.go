@@ -18,8 +18,9 @@ import (
 
 // Step describes a command that runs under a lock that another dlock has taken.
 type Step struct {
-	ID  uint32        // 0 for the StepID of this process
-	TTL time.Duration // replaces the TTL of the lock, if it is positive
+	ID    uint32        // 0 for the StepID of this process
+	TTL   time.Duration // replaces the TTL of the lock, if it is positive
+	Inner bool          // the user gave an inner token, so the holder may also be a dlock run
 
 	// These functions warn the user, and may be nil.
 	Unlisted    func(why error) // the start was not stored, so a release will not wait for this step
@@ -37,7 +38,11 @@ func (a *Attempt) borrow(ctx context.Context) ([]Lock, error) {
 	if err != nil {
 		return nil, err
 	}
-	hold, err := a.share(ctx, h)
+	share := a.share
+	if a.plan.Step.Inner {
+		share = a.shareNested
+	}
+	hold, err := share(ctx, h)
 	if err != nil {
 		return nil, err
 	}

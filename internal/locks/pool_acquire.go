@@ -17,6 +17,9 @@ import (
 // keepsOnlyMember reports whether the completed plan is that of dlock acquire --pool.
 func (p Plan) keepsOnlyMember() bool { return p.member.Detached || p.member.Owner.Watched }
 
+// KeepsOnlyMember reports whether Take gives up the slot of a pool once it has a member.
+func (a *Attempt) KeepsOnlyMember() bool { return a.plan.keepsOnlyMember() }
+
 // waitingSlot returns the request for a slot that belongs to this process, as that of a run does. The order of the pool sees
 // such a slot, and a waiter that is killed blocks it only for the default TTL.
 func waitingSlot(req backend.Request, limits backend.Limits) backend.Request {

@@ -36,6 +36,7 @@ func (a *Attempt) resume(ctx context.Context) ([]Lock, error) {
 	if token == "" || err != nil {
 		return nil, err
 	}
+	token, wasInner := OuterToken(token)
 	st, err := a.service.statusFor(ctx, a.looking(), req.Name, token)
 	if err != nil {
 		return nil, unlessLost(err)
@@ -59,6 +60,11 @@ func (a *Attempt) resume(ctx context.Context) ([]Lock, error) {
 	hold, err := a.attach(ctx, token, req.TTL) // also if st lacks the token, since this user may not see the holders
 	if err != nil {
 		return nil, unlessLost(err)
+	}
+	if wasInner { // the release that matches this acquire must free the lock
+		if err := a.plan.TokenFile.Write(token); err != nil {
+			return nil, err
+		}
 	}
 	return a.keepUnowned(ctx, hold, req.Mode)
 }
@@ -115,7 +121,7 @@ func (a *Attempt) storeToken(ctx context.Context, own backend.Holder) error {
 		if err != nil || old == own.Token {
 			return err
 		}
-		if err := a.checkEnded(ctx, old); err != nil {
+		if err := a.checkEnded(ctx, old, own.Token); err != nil {
 			return err
 		}
 		if swapped, err := file.Swap(old, own.Token); swapped || err != nil {
@@ -124,9 +130,11 @@ func (a *Attempt) storeToken(ctx context.Context, own backend.Holder) error {
 	}
 }
 
-// checkEnded returns a *backend.BusyError if a token from the file still holds the lock.
-func (a *Attempt) checkEnded(ctx context.Context, token string) error {
-	if token == "" {
+// checkEnded returns a *backend.BusyError if a token from the file still holds the lock, for another holder than own.
+func (a *Attempt) checkEnded(ctx context.Context, token, own string) error {
+	token, _ = OuterToken(token)
+	own, _ = OuterToken(own)
+	if token == "" || token == own {
 		return nil
 	}
 	st, err := a.service.statusFor(ctx, a.looking(), a.name(), token)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/dlock/dlock/backend"
@@ -34,7 +35,8 @@ func (a *Attempt) reuse(ctx context.Context) ([]Lock, error) {
 }
 
 // JoinOuter makes an outer dlock keep its lock for a script and its subshells too, which then need no keeper. It returns
-// the outer holder, or nil if there is none. The errors are ErrLost, ErrNotInJob, and those of a reentrant Take.
+// a grant with an inner token, and the outer holder, or nil if there is none. The errors are ErrLost, ErrNotInJob, and those of a
+// reentrant Take.
 func (a *Attempt) JoinOuter(ctx context.Context, script proc.Process, subshells []proc.Process) (backend.Grant, *backend.Holder, error) {
 	hold, h, err := a.outer(ctx)
 	if hold == nil || err != nil {
@@ -46,13 +48,14 @@ func (a *Attempt) JoinOuter(ctx context.Context, script proc.Process, subshells 
 	if acquire.OnlyJobHolds(h.Token) { // there is no outer step
 		return backend.Grant{}, nil, &acquire.ParentError{Holder: h}
 	}
-	if err := a.storeToken(ctx, h); err != nil {
+	grant := hold.Grant()
+	grant.Token = innerToken(h.Token)
+	if err := a.storeToken(ctx, backend.Holder{Token: grant.Token, Mode: h.Mode}); err != nil {
 		return backend.Grant{}, nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, acquire.AnswerLimit)
 	defer cancel()
-	err = keeper.Join(ctx, h.Token, script.PID)
-	for _, p := range subshells {
+	for _, p := range joiners(h, script, subshells) {
 		err = cmp.Or(err, keeper.Join(ctx, h.Token, p.PID))
 	}
 	switch {
@@ -63,7 +66,17 @@ func (a *Attempt) JoinOuter(ctx context.Context, script proc.Process, subshells 
 	default:
 		err = nil
 	}
-	return hold.Grant(), &h, err
+	return grant, &h, err
+}
+
+// joiners returns the processes for which h must keep its lock. subshells begins with the innermost. If h is one of them, such as
+// a worker with its own PID, the lock must still end with that subshell, since the script may wait for other workers.
+func joiners(h backend.Holder, script proc.Process, subshells []proc.Process) []proc.Process {
+	isHolder := func(p proc.Process) bool { return h.Owner.Watched && p.PID == h.Owner.PID }
+	if i := slices.IndexFunc(subshells, isHolder); i >= 0 {
+		return subshells[:i+1]
+	}
+	return append([]proc.Process{script}, subshells...)
 }
 
 // outer returns the hold of an enclosing dlock, or nil.
@@ -80,17 +93,25 @@ func (a *Attempt) outer(ctx context.Context) (backend.Hold, backend.Holder, erro
 	if !h.Mode.Covers(req.Mode) {
 		return nil, h, &acquire.ParentError{Holder: h}
 	}
-	hold, err := a.share(ctx, h)
-	if errors.Is(err, backend.ErrRunning) { // a dlock run, or the keeper of an earlier release
-		if _, isParent := owner.Parent([]backend.Holder{h}); !isParent {
-			return nil, h, nil // it would not stop this process
-		}
-		return s.newOuterHold(req.Name, h, s.Limits().Pace(req.TTL)), h, nil
-	}
-	if errors.Is(err, backend.ErrLost) {
+	hold, err := a.shareNested(ctx, h)
+	if errors.Is(err, backend.ErrRunning) || errors.Is(err, backend.ErrLost) {
 		return nil, h, nil
 	}
 	return hold, h, err
+}
+
+// shareNested is like share, but also accepts a dlock run, or the keeper of an earlier release. These stop only their
+// descendants, so the error stays ErrRunning for other processes.
+func (a *Attempt) shareNested(ctx context.Context, h backend.Holder) (backend.Hold, error) {
+	hold, err := a.share(ctx, h)
+	if !errors.Is(err, backend.ErrRunning) {
+		return hold, err
+	}
+	if _, isParent := owner.Parent([]backend.Holder{h}); !isParent {
+		return nil, err
+	}
+	every := a.service.Limits().Pace(cmp.Or(a.plan.Requests[0].TTL, DefaultTTL))
+	return a.service.newOuterHold(a.name(), h, every), nil
 }
 
 // enclosing finds the holder under whose lock this process runs.

@@ -1,0 +1,46 @@
+package cmd
+
+import (
+	"fmt"
+	"os"
+
+	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/locks/owner"
+)
+
+// ownPID is the remedy for subshells, which all have the $$ of their script.
+const ownPID = "their own PID (pid=$BASHPID, then --pid $pid)"
+
+// selfDeadlock returns the error for a lock that a parent of this process already holds.
+func (s settings) selfDeadlock(req backend.Request, h backend.Holder) error {
+	e := &exitError{code: exitUsage, lock: req.Name, hint: s.selfDeadlockHint(req, h)}
+	switch {
+	case h.Member != "":
+		e.msg = "you already hold all members of this pool, through dlock acquire --pool"
+	case h.Owner.Kind == backend.Detached:
+		e.msg = fmt.Sprintf("you already hold this lock (%v): a dlock run --token has started this process", h.Mode)
+	default:
+		e.msg = fmt.Sprintf("you already hold this lock (%v): pid %d, which started this process, has it", h.Mode, h.Owner.PID)
+	}
+	explainJobDeadlock(e, req, h)
+	return e
+}
+
+// selfDeadlockHint names the remedy. Users of --reentrant do not exclude each other, and a parallel worker looks like a nested
+// call. So the hint has a remedy for each, unless this process is the whole command of the holder.
+func (s settings) selfDeadlockHint(req backend.Request, h backend.Holder) string {
+	const nested = "Only for a nested call, add --reentrant: its users do not exclude each other"
+	switch {
+	case h.Token == "": // of --path or dlock flock
+		return "leave out the inner dlock, or lock another file"
+	case req.Detached:
+		return "use another lock name"
+	case !h.Mode.Covers(req.Mode):
+		return fmt.Sprintf("take the outer lock as %v, or use another lock name", req.Mode)
+	case h.Owner.Watched && owner.SameProcess(h.Owner, req.Owner):
+		return "parallel workers need " + ownPID + ", or " + s.next("run", req.Name) + " -- COMMAND. " + nested
+	case !h.Owner.Watched && h.Owner.PID == os.Getppid():
+		return "to use the same lock, add --reentrant"
+	}
+	return "parallel workers need a second lock, as in " + s.next("run", req.Name+"-workers") + " -- COMMAND. " + nested
+}
