@@ -46,7 +46,7 @@ func changeVersion(token string, from, to uuid.Version) (string, bool) {
 	return id.String(), true
 }
 
-// RenewInner is Renew for an inner script, which cannot know who has taken the lock. If a dlock renews that lock already,
+// RenewInner is Renew for an inner script, which cannot know the kind of its holder. If a dlock renews that lock already,
 // RenewInner only checks it.
 func (s *Service) RenewInner(ctx context.Context, name, token string, ttl time.Duration) (backend.Grant, error) {
 	if grant, err := s.Renew(ctx, name, token, ttl); !errors.Is(err, backend.ErrRunning) {
