@@ -33,11 +33,12 @@ func (d *dir) privateTo() string {
 	switch {
 	case !found:
 		return "processes in the same chroot" // the mount is outside of it
+	case container && m.isVolume(): // of any kind, such as a directory in the host's /run
 	case m.kind == "overlay", container && m.point == "/":
 		return "this container"
 	case m.isPrivateTmp(!container && isDynamicUser(os.Geteuid())):
 		return privateTmp
-	case strings.Contains(m.root, "~empty-dir/"), m.kind == "tmpfs" && (container || users != firstUsers):
+	case m.isEmptyDir(), m.kind == "tmpfs" && (container || users != firstUsers):
 		return "this container or pod"
 	}
 	theirs, err := os.Stat(outermostRoot() + d.Name())
@@ -80,6 +81,15 @@ type mount struct {
 	point string
 	kind  string // of the file system
 }
+
+// isVolume reports whether m is a directory from elsewhere, which other containers can mount too.
+func (m mount) isVolume() bool {
+	bound := m.root != "/" && m.point != "/"
+	return bound && !m.isEmptyDir() && !m.isPrivateTmp(false)
+}
+
+// isEmptyDir reports whether Kubernetes has created m for a single pod.
+func (m mount) isEmptyDir() bool { return strings.Contains(m.root, "~empty-dir/") }
 
 // isPrivateTmp reports whether systemd has mounted m for a single service. Since version 257, DynamicUser gets the
 // directory "var-tmp" of a new tmpfs. Another tmpfs may be the host's, but a dynamic user never sees that one.

@@ -1,6 +1,7 @@
 package mistakes
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -12,6 +13,7 @@ import (
 	"github.com/dlock/dlock/backend/services"
 	"github.com/dlock/dlock/cmd/internal/show/status"
 	"github.com/dlock/dlock/cmd/internal/ui"
+	"github.com/dlock/dlock/internal/locks/owner"
 	"github.com/dlock/dlock/internal/secret"
 	"github.com/dlock/dlock/internal/text"
 )
@@ -19,7 +21,7 @@ import (
 // WarnUnprotected warns of command lines that work, but probably lock something else than the user thinks.
 func WarnUnprotected(u *ui.Printer, b backend.Backend, reqs []backend.Request) {
 	limits := b.Limits()
-	if place := disposablePlace(u); place != "" && limits.Implicit {
+	if place := disposablePlace(u, limits); place != "" {
 		u.Warn(reqs[0].Name, "no lock service is set, so this lock is a local file that other %s do not see. "+
 			"Set DLOCK_BACKEND to a shared service, or to %s if local files are enough", place, text.ShellQuote(limits.Address))
 	}
@@ -29,15 +31,38 @@ func WarnUnprotected(u *ui.Printer, b backend.Backend, reqs []backend.Request) {
 	}
 }
 
-// disposablePlace returns a word for places like this one, if each of them usually has its own file system.
-func disposablePlace(u *ui.Printer) string {
+// disposablePlace returns a word for places like this one, if each of them probably has its own default locks.
+func disposablePlace(u *ui.Printer, limits backend.Limits) string {
 	switch {
+	case !limits.Implicit:
+		return ""
 	case u.CI:
 		return "CI runners"
 	case os.Getenv("KUBERNETES_SERVICE_HOST") != "":
 		return "pods"
+	case owner.IsMainOfContainer() && isPrivate(limits.Address):
+		return "containers"
 	}
 	return ""
+}
+
+// isPrivate reports whether dlock doctor would warn that others cannot see a lock directory. Before the first run, the
+// nearest existing parent stands in for it.
+func isPrivate(address string) bool {
+	opts, err := file.ParseURL(address)
+	if err != nil {
+		return false
+	}
+	for ; opts.Dir != "/"; opts.Dir = filepath.Dir(opts.Dir) {
+		if _, err := os.Stat(opts.Dir); err == nil {
+			break
+		}
+	}
+	files := file.New(opts)
+	defer files.Close()
+	return slices.ContainsFunc(files.Check(context.Background(), 0), func(c backend.Check) bool {
+		return c.Name == "file system" && c.Level == backend.Warn
+	})
 }
 
 // HintElsewhere warns of another user's lock with the same name, which does not exclude this one.

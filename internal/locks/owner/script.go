@@ -65,15 +65,6 @@ func InCapture(p proc.Process) (inside, withOutput bool) {
 	return withOutput, withOutput
 }
 
-// EndsContainer reports whether a container probably ends with a script. The kernel then kills all its processes.
-func EndsContainer(script proc.Process) bool {
-	const hostNamespace = "pid:[4026531836]" // PROC_PID_INIT_INO
-	first, _, _ := strings.Cut(proc.Command(1), " ")
-	first = filepath.Base(first)
-	wrappers := []string{"tini", "tini-static", "docker-init", "podman-init", "dumb-init", "catatonit", "sh", "ash", "bash", "dash"}
-	return script.PPID == 1 && proc.Namespace() != hostNamespace && slices.Contains(wrappers, first)
-}
-
 // SameJob reports whether pid is an ancestor of this process that runs under the same dlock.
 func SameJob(pid int) bool {
 	return slices.Contains(proc.Ancestors(os.Getpid()), pid) && proc.ReadTag(pid) == proc.ReadTag(os.Getpid())
