@@ -77,8 +77,11 @@ func subscribe(c chan<- os.Signal, signals ...os.Signal) {
 // nobody reads is an error.
 func (s *Signals) Await() { <-s.ready }
 
-// Die ends this process by sig, so that the parent process sees that signal.
+// Die ends this process by sig, so that the parent process sees that signal. Process 1 exits with 128 + sig.
 func Die(sig syscall.Signal) {
+	if os.Getpid() == 1 { // the kernel ignores such a signal
+		os.Exit(128 + int(sig))
+	}
 	// Nobody needs a core file of dlock.
 	_ = unix.Setrlimit(unix.RLIMIT_CORE, &unix.Rlimit{})
 	signal.Reset(sig)
