@@ -77,6 +77,10 @@ func (r *runEvents) Runner(e runner.Event) {
 	case runner.OnlyShell:
 		r.ui.Warn(name, "with --kill-mode mixed, only the shell of -c got the signal, and not %s. "+
 			"Write exec before the program, or leave out --kill-mode mixed", list)
+	case runner.OnlyClient:
+		r.ui.Warn(name, "dlock can stop only the client %s, so the job may go on in its container. "+
+			"Run dlock inside the container, as in docs/containers.md", list)
+		r.ui.FollowUp("to see what still runs: " + strings.TrimSuffix(e.Processes[0].Command, "-compose") + " ps")
 	case runner.Remaining:
 		r.ui.Warn(name, "still running at the end of the lease: %s", list)
 	case runner.Unguarded:

@@ -110,6 +110,16 @@ func (c *child) over() bool {
 	return false
 }
 
+func (c *child) roots() (pids []int) {
+	if !c.exited {
+		pids = append(pids, c.pid)
+	}
+	for _, p := range c.adopted() {
+		pids = append(pids, p.PID)
+	}
+	return pids
+}
+
 // forgetEmptyGroup keeps signals away from a stranger that gets the group's ID while we wait for other processes.
 func (c *child) forgetEmptyGroup() {
 	if c.group.exists() && !c.group.alive() {

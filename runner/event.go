@@ -32,6 +32,7 @@ const (
 	LeavingDaemons                        // the job is over, but daemons that it has started continue
 	GuardFailing                          // the guard process keeps dying, or still cannot be replaced; reported once
 	OnlyShell                             // in the mode Mixed, a request to end went to "sh -c" and not to its children; reported once
+	OnlyClient                            // a signal ends a client of Docker or Podman, whose container may go on; reported once
 )
 
 // Named is a process with the name of its program.

@@ -26,6 +26,8 @@ type job interface {
 	handle(syscall.Signal)
 	// over reports whether nothing is left to wait for. It is not called after sendKill.
 	over() bool
+	// roots returns the PIDs from which the other processes of the job descend.
+	roots() []int
 	// sendTerm asks the processes of a scope to end, unless it has done so before. In the mode Mixed, it asks only the
 	// command while that runs, and over calls it again.
 	sendTerm(scope)
@@ -134,6 +136,9 @@ func (l *loop) step() bool {
 	l.replaceGuard()
 	if l.stop.killing {
 		return l.killRound()
+	}
+	if !l.stop.termAt.IsZero() {
+		l.noteClients()
 	}
 	return l.job.over()
 }

@@ -110,6 +110,14 @@ func (s *script) tree() *processTree {
 	return &s.first.tree
 }
 
+func (s *script) roots() []int {
+	members := s.tree().members
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(members)), func(pid int) bool {
+		_, hasParent := members[members[pid].PPID]
+		return hasParent
+	})
+}
+
 func (s *script) sendTerm(scope) {
 	switch {
 	case s.termSent:

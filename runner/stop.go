@@ -34,6 +34,9 @@ type stopping struct {
 	killer  killer
 	backoff time.Duration  // between two rounds of killing
 	left    []proc.Process // alive at the end of the deadline
+
+	clients         []Named // of containers, as last seen
+	clientsReported bool
 }
 
 // limits returns the deadline and the limits of Stop.
@@ -94,7 +97,11 @@ func (l *loop) stopAll(cause Cause, killAt boottime.Instant) {
 func (l *loop) terminate(s scope, killAt boottime.Instant) {
 	l.stop.scope = max(l.stop.scope, s)
 	l.stop.killAt = earliest(l.stop.killAt, killAt)
-	l.stop.termAt = cmp.Or(l.stop.termAt, boottime.Now())
+	if l.stop.termAt.IsZero() {
+		l.stop.termAt = boottime.Now()
+		l.noteClients()
+		l.reportClients()
+	}
 	l.job.sendTerm(l.stop.scope)
 }
 
@@ -102,6 +109,8 @@ func (l *loop) terminate(s scope, killAt boottime.Instant) {
 func (l *loop) kill(why Event) {
 	l.report(why)
 	l.stop.killing = true
+	l.noteClients()
+	l.reportClients()
 	l.job.sendKill()
 }
 

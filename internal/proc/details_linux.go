@@ -92,7 +92,7 @@ func Arguments(pid int) []string {
 	if args, err := os.ReadFile(file(pid, "cmdline")); err == nil && len(args) > 0 {
 		return strings.Split(strings.TrimRight(string(args), "\x00"), "\x00")
 	}
-	return []string{shortName(pid)}
+	return []string{ShortName(pid)}
 }
 
 // Executable returns the path of the program that a process runs, or "" if it is hidden.

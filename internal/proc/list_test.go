@@ -65,8 +65,8 @@ func TestLifeOfAProcess(t *testing.T) {
 	if got := ChildLookup()(pid); !slices.Equal(got, []int{child}) {
 		t.Errorf("children %v, want %d", got, child)
 	}
-	if !strings.HasSuffix(Command(pid), "sh -c "+script) || Executable(pid) == "" || !strings.HasSuffix(shortName(pid), "sh") {
-		t.Errorf("command %q, program %q, name %q", Command(pid), Executable(pid), shortName(pid))
+	if !strings.HasSuffix(Command(pid), "sh -c "+script) || Executable(pid) == "" || !strings.HasSuffix(ShortName(pid), "sh") {
+		t.Errorf("command %q, program %q, name %q", Command(pid), Executable(pid), ShortName(pid))
 	}
 	signalAndAwait(t, pid, syscall.SIGSTOP, func(p Process) bool { return p.Stopped })
 	signalAndAwait(t, pid, syscall.SIGKILL, func(p Process) bool { return p.Zombie })

@@ -88,7 +88,8 @@ func (p Process) Ignores(sig syscall.Signal) bool {
 	return info.Proc.P_sigignore&(1<<(sig-1)) != 0
 }
 
-func shortName(pid int) string {
+// ShortName returns the beginning of the name of a process's program.
+func ShortName(pid int) string {
 	info, _ := infoOf(pid)
 	return unix.ByteSliceToString(info.Proc.P_comm[:])
 }

@@ -165,8 +165,8 @@ func (p Process) Forked() bool { return p.fields()[flagsField]&forkedFlag != 0 }
 // Ignores reports whether p ignores a signal.
 func (p Process) Ignores(sig syscall.Signal) bool { return p.fields()[ignoredField]&(1<<(sig-1)) != 0 }
 
-// shortName returns the beginning of the name of a process's program.
-func shortName(pid int) string {
+// ShortName returns the beginning of the name of a process's program.
+func ShortName(pid int) string {
 	if !ours() {
 		return ""
 	}

@@ -12,7 +12,7 @@ func Arguments(pid int) []string {
 	if args := procArgsOf(pid).args; len(args) > 0 {
 		return args
 	}
-	return []string{shortName(pid)}
+	return []string{ShortName(pid)}
 }
 
 // Executable returns the path of the program that a process runs, or "" if it is hidden.

@@ -45,4 +45,5 @@ func Now() uint64 { return 0 }
 
 func readProcArgs(int) ([]byte, error) { return nil, errUnknown }
 
-func shortName(int) string { return "" }
+// ShortName is unknown on this system.
+func ShortName(int) string { return "" }

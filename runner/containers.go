@@ -1,0 +1,67 @@
+package runner
+
+import (
+	"slices"
+
+	"github.com/dlock/dlock/internal/boottime"
+	"github.com/dlock/dlock/internal/proc"
+)
+
+// containerClients are the programs whose work runs in a container, out of reach of our signals.
+var containerClients = []string{"docker", "docker-compose", "podman", "podman-compose", "podman-remote"}
+
+// clientSearch is the number of processes among which findClients searches. A large job must not delay its own stop.
+const clientSearch = 64
+
+// findClients returns the container clients among the given processes and their descendants, without their plugins.
+func findClients(pids []int) (clients []Named) {
+	childrenOf := proc.ChildLookup()
+	for i := 0; i < min(len(pids), clientSearch); i++ {
+		if name := proc.ShortName(pids[i]); !slices.Contains(containerClients, name) {
+			pids = append(pids, childrenOf(pids[i])...)
+		} else if p, err := proc.Get(pids[i]); err == nil && !p.Zombie {
+			clients = append(clients, Named{p.PID, name})
+		}
+	}
+	return clients
+}
+
+// isExec reports whether a client's subcommand is "exec", which ends on a signal without stopping its work. "run" passes
+// the signal on, and waits for the container.
+func isExec(args []string) bool {
+	i := slices.Index(args, "exec")
+	return i >= 0 && !slices.Contains(args[:i], "run")
+}
+
+// noteClients looks for the job's container clients. It must come before a signal, which may end them at once. So the
+// last list stays once the guard kills.
+func (l *loop) noteClients() {
+	if l.guardKills() {
+		return
+	}
+	if found := findClients(l.job.roots()); !l.guardKills() {
+		l.stop.clients = found
+	}
+}
+
+func (l *loop) guardKills() bool {
+	deadline, stop, _ := l.limits()
+	return reached(boottime.Now(), earliest(deadline.kill, stop.kill))
+}
+
+// reportClients reports the noted clients whose work may outlast the coming signal.
+func (l *loop) reportClients() {
+	if l.stop.clientsReported {
+		return
+	}
+	e := Event{Kind: OnlyClient}
+	for _, p := range l.stop.clients {
+		if l.stop.killing || isExec(proc.Arguments(p.PID)) {
+			e.Processes = append(e.Processes, p)
+		}
+	}
+	if len(e.Processes) > 0 {
+		l.stop.clientsReported = true
+		l.report(e)
+	}
+}
