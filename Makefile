@@ -10,6 +10,7 @@
 # make test-upgrade     today's dlock beside every release, on all services or BACKEND; needs the git history and micromamba
 # make test-versions    the conformance suite on all servers of tools/servers.txt, or on SERVERS; needs micromamba
 # make test-systemd     the units of docs/systemd.md under real systemd, on an emulated host; needs root once
+# make test-containers  the recipes for Docker and Kubernetes under a real engine and kubelet; needs root, cgroup v1 and micromamba
 # make test-macos       the tests of processes, terminals and file locks that need no tool of Linux
 # make full             also the tests that need many other programs, with the race detector and long repetitions
 # make torture          no overlap and no needless stop under faults, for DURATION, over all services or BACKEND, from SEED
@@ -41,7 +42,7 @@ export DLOCK_INTEGRATION = 1
 export GOFLAGS := -trimpath $(GOFLAGS)
 
 .PHONY: build package snapshot release lint vulnerabilities
-.PHONY: check test servers programs kubernetes-programs test-kubernetes test-upgrade test-versions test-systemd record-release
+.PHONY: check test servers programs kubernetes-programs test-kubernetes test-upgrade test-versions test-systemd test-containers record-release
 .PHONY: full full-programs full-light full-heavy full-race full-race-heavy full-long full-searches full-portable test-macos
 .PHONY: torture torture-exclusion torture-survival faults long-run fuzz speed speed-queue speed-inspect speed-outage
 
@@ -135,6 +136,11 @@ test-systemd:
 	GOOS=linux GOARCH=amd64 go build -ldflags='-s -w' -o dist/guest/dlock .
 	cd testscripts/systemd && ./guest ../../dist/guest/dlock checks.sh helpers.sh ../../docs/systemd.md
 
+test-containers: build
+	./tools/install-deps test-containers
+	go test $(TESTFLAGS) -count=1 -tags containers \
+		-exec '"$(CURDIR)/testscripts/containers/host" "$(CURDIR)/dlock"' -run '$(RUN)' ./testscripts/containers
+
 FULLFLAGS = -vet=off -tags full -count=1 -timeout 120m
 RACE = CGO_ENABLED=1 DLOCK_FULL=1 go test $(FULLFLAGS) -parallel 4 -race -skip '$(SEARCHES)'
 
@@ -201,7 +207,7 @@ long-run: servers
 
 lint:
 	go vet ./...
-	go vet -tags full,kubernetes,versions ./...
+	go vet -tags full,kubernetes,versions,containers ./...
 	for os in darwin freebsd; do \
 		GOOS=$$os go vet ./... && GOOS=$$os go build -ldflags='-s -w' -o dist/$$os/dlock . || exit; done
 	go tool -modfile=tools/lint/go.mod staticcheck ./...
