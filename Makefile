@@ -184,7 +184,7 @@ test-macos:
 	DLOCK_INTEGRATION= go test -run '^(TestConformance|TestSteps.*)$$' ./backend/file ./testscripts
 
 full-searches:
-	DLOCK_FULL=1 go test $(FULLFLAGS) -run '$(SEARCHES)' ./backend/queue ./backend/record ./backend/redis ./internal/locks/schedule
+	DLOCK_FULL=1 go test $(FULLFLAGS) -run '$(SEARCHES)' ./cmd/internal/alarm ./backend/queue ./backend/record ./backend/redis ./internal/locks/schedule
 
 TORTURE = DLOCK_FULL=1 TORTURE_DURATION=$(DURATION) TORTURE_SEED=$(SEED) TORTURE_BACKEND='$(BACKEND)' $(IF_KUBERNETES) \
 	go test -vet=off -tags full,$(filter kubernetes,$(BACKEND)) -count=1 -timeout 24h -v ./backend/backendtest/torture

@@ -4,15 +4,12 @@ import (
 	"encoding/json"
 	"fmt"
 	"io/fs"
-	"net/http"
-	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"testing"
 
 	"github.com/dlock/dlock/backend/backendtest/consultest"
@@ -131,6 +128,9 @@ func withServices(t *testing.T, dir, text string) string {
 	if program := otherPrograms.FindString(text); program != "" {
 		integration.Needs(t, program)
 	}
+	if receiverURL.MatchString(text) {
+		text = startReceivers(t).urls.Replace(text)
+	}
 	for _, s := range []struct {
 		named string
 		start func() string
@@ -147,7 +147,7 @@ func withServices(t *testing.T, dir, text string) string {
 		{"sudo mkdir -p /etc/dlock", func() string { return "unset DLOCK_BACKEND; export DLOCK_BACKEND_FILE=etc/backend; mkdir -p etc" }},
 		{"sudo tee /etc/dlock/backend", func() string { return "tee etc/backend" }},
 		{"7379", func() string { return strconv.Itoa(daemon.FreePort(t)) }},
-		{"https://ntfy.example", func() string { return startReceiver(t) }},
+		{"/var/log", func() string { return dir }},
 		{"/srv/backup", func() string { return dir }},
 		{"/srv/locks", func() string { return dir }},
 		{"/tmp/dlock-bench", func() string { return dir }},
@@ -164,23 +164,6 @@ func withServices(t *testing.T, dir, text string) string {
 		t.Fatalf("no test server replaces %s", url)
 	}
 	return text
-}
-
-// startReceiver returns the URL of a web server that expects a message before the test ends.
-func startReceiver(t *testing.T) string {
-	var received atomic.Bool
-	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-		if r.ContentLength != 0 {
-			received.Store(true)
-		}
-	}))
-	t.Cleanup(func() {
-		server.Close()
-		if !received.Load() {
-			t.Error("the receiver got no message")
-		}
-	})
-	return server.URL
 }
 
 // startNightly starts a run for a page that takes its lock away.

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -37,11 +38,29 @@ func BenchmarkInspect(b *testing.B) {
 				timeInspect(b, counted)
 				requests = relays[0].Requests()
 			}
-			fmt.Fprintf(&table, "| %s | %d | %.1f | %d | %.0f |\n", service.name, *inspectedNames, seconds, requests, kibibytes*1024/1e6)
+			fmt.Fprintf(&table, "| %s | %d | %.1f | %d | %.0f | %.2f |\n", service.name, *inspectedNames, seconds, requests, kibibytes*1024/1e6, notifyRatio(b, url))
 			b.ReportMetric(0, "ns/op")
 		})
 	}
-	fmt.Printf("\n| service | names | time, s | requests per server | memory, MB |\n| --- | --: | --: | --: | --: |\n%s\n", &table)
+	fmt.Printf("\n| service | names | time, s | requests per server | memory, MB | `--notify`, ratio |\n| --- | --: | --: | --: | --: | --: |\n%s\n", &table)
+}
+
+// notifyRatio runs the check with and without --notify in turns, and returns the median ratio of their times.
+func notifyRatio(b *testing.B, url string) float64 {
+	took := func(args ...string) float64 {
+		began := time.Now()
+		if out, err := exec.Command("dlock", append([]string{"-b", url, "--namespace=many"}, args...)...).CombinedOutput(); err != nil {
+			b.Fatalf("%v: %v\n%s", args, err, out)
+		}
+		return time.Since(began).Seconds()
+	}
+	took("run", "--once-per=1d", "job-0", "true")
+	ratios := make([]float64, 5)
+	for i := range ratios {
+		ratios[i] = took("inspect", "--check", "--notify=cat") / took("inspect", "--check")
+	}
+	slices.Sort(ratios)
+	return ratios[len(ratios)/2]
 }
 
 // leaveLastRuns stores a finished run for each of n names.
