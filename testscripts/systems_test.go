@@ -32,9 +32,9 @@ func provideFlock() error {
 
 var (
 	linuxTool = regexp.MustCompile(`\b(setsid|prlimit|unshare|timeout -|stat -c|script -q|date -d|sed -i|head -c \d+M|BASHPID)|/proc/|/dev/full`)
-	// notOnAMac matches a line that a plain "go test" on macOS does not run, and endOnAMac one that ends the script there.
-	notOnAMac = regexp.MustCompile(`^(#|\[(linux|linux-tools|root|integration|!portable)\])`)
-	endOnAMac = regexp.MustCompile(`^\[(!linux|!linux-tools|!root|!integration|portable)\] (skip|stop)`)
+	// idleOnAMac matches a line that runs no program in a plain "go test" on macOS, and endOnAMac one that ends the script there.
+	idleOnAMac = regexp.MustCompile(`^(#|(! )?std(out|err) |\[(linux|linux-tools|root|integration|!portable)\])`)
+	endOnAMac  = regexp.MustCompile(`^\[(!linux|!linux-tools|!root|!integration|portable)\] (skip|stop)`)
 )
 
 func TestScriptsDeclareLinuxTools(t *testing.T) {
@@ -44,7 +44,7 @@ func TestScriptsDeclareLinuxTools(t *testing.T) {
 			if endOnAMac.MatchString(line) {
 				break
 			}
-			if tool := linuxTool.FindString(withFiles(line, script)); tool != "" && !notOnAMac.MatchString(line) {
+			if tool := linuxTool.FindString(withFiles(line, script)); tool != "" && !idleOnAMac.MatchString(line) {
 				t.Errorf("%s:%d: macOS lacks %q; write \"[!linux-tools] stop\" before it", path, i+1, tool)
 				break
 			}
