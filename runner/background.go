@@ -96,6 +96,16 @@ func (c *child) checkBackground() bool {
 	return false
 }
 
+// backgroundPause returns the time until the next look at background processes. The kernel does not report that one of
+// them becomes a daemon. Most do so right after the command has ended, so the pause grows with the time since then.
+func backgroundPause(sinceExit time.Duration) time.Duration {
+	longest := time.Second
+	if !proc.Subreapers { // no SIGCHLD announces the end of an orphan
+		longest = 10 * lookAgain
+	}
+	return min(2*lookAgain+sinceExit/16, longest)
+}
+
 // unchanged reports whether a process is alive and in the same group and session as before.
 func unchanged(p proc.Process) bool {
 	now, err := proc.Get(p.PID)

@@ -6,6 +6,7 @@ import (
 	"os"
 	"slices"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -230,4 +231,16 @@ func TestForegroundWithoutProc(t *testing.T) {
 	term.typed(`unshare --user --map-root-user --mount sh -c 'mount -t tmpfs none /proc && exec "$@"' sh ` +
 		`"$RUN" mini -log "$LOG" -max-run 300ms -grace 100ms sh -c 'trap "" TERM; exec sleep 300'; echo co""de=$?` + "\n")
 	term.await("code=137")
+}
+
+// A busy machine may delay any one try, so the fastest counts.
+func TestLateDaemonIsNoticedSoon(t *testing.T) {
+	integration.Needs(t, "setsid")
+	eventually(t, "a run that ends soon after its daemon has detached", func() bool {
+		r := newRun(t, "", "sh", "-c", "(sleep 0.1; exec setsid sleep 301) &")
+		r.begin()
+		began := time.Now()
+		r.finish()
+		return time.Since(began) < 900*time.Millisecond
+	})
 }

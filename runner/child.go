@@ -22,9 +22,10 @@ type child struct {
 	earlierChildren map[int]bool // children that do not belong to the command
 	tracker         tracker
 
-	exited bool
-	status unix.WaitStatus
-	reaped bool // a child has ended since the last search for background processes
+	exited   bool
+	exitedAt boottime.Instant
+	status   unix.WaitStatus
+	reaped   bool // a child has ended since the last search for background processes
 
 	sessions   innerSessions    // as last seen while the command ran, and all since a signal
 	background []proc.Process   // processes that the command left, as last seen
@@ -89,6 +90,7 @@ func (c *child) reap() {
 		delete(c.earlierChildren, pid) // a process of the command may get this number
 		if pid == c.pid && !c.exited { // an orphan may have the same number later
 			c.exited, c.status = true, status
+			c.exitedAt = boottime.Now()
 		}
 		c.guard.reaped(pid, status)
 	}
@@ -156,8 +158,8 @@ func (c *child) interrupted() bool {
 // pause is short because the kernel reports neither an adoption nor the end of a grandchild, and Go's timers do not
 // include suspend.
 func (c *child) pause() time.Duration {
-	if c.exited && !proc.Subreapers { // no SIGCHLD announces the end of an orphan
-		return 10 * lookAgain
+	if c.exited {
+		return backgroundPause(boottime.Now().Sub(c.exitedAt))
 	}
 	return time.Second
 }
