@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/dlock/dlock/internal/limited"
+	"github.com/dlock/dlock/internal/workdir"
 )
 
 // kubeconfig is the configuration of kubectl.
@@ -88,7 +89,7 @@ func (o Options) fromKubeconfig() (*cluster, error) {
 	var all kubeconfig // the first entry of a name counts
 	var alerts []string
 	for _, file := range files {
-		if _, err := os.Stat(file); err != nil && o.Kubeconfig == "" && (named == "" || errors.Is(err, os.ErrNotExist)) {
+		if _, err := os.Stat(workdir.Resolve(file)); err != nil && o.Kubeconfig == "" && (named == "" || errors.Is(err, os.ErrNotExist)) {
 			continue // HOME may be that of another user
 		}
 		text, err := limited.ReadText(file, limited.ConfigFile)
@@ -128,7 +129,7 @@ func parseKubeconfig(text, dir string) (k kubeconfig, err error) {
 	if k.more, err = parseYAML(text, &k); err != nil {
 		return k, err
 	}
-	if dir, err = filepath.Abs(dir); err != nil { // otherwise ./plugin would become a name in PATH
+	if dir, err = filepath.Abs(workdir.Resolve(dir)); err != nil { // otherwise ./plugin would become a name in PATH
 		return k, err
 	}
 	resolve := func(path *string) {

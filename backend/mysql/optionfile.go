@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/dlock/dlock/internal/limited"
+	"github.com/dlock/dlock/internal/workdir"
 )
 
 // optionFile is what the mysql client reads from a file such as ~/.my.cnf. INI libraries do not know its includes and
@@ -77,7 +78,7 @@ func (f *optionFile) read(path string, depth int) error {
 func includedFiles(directive string) (paths []string) {
 	if dir, ok := strings.CutPrefix(directive, "includedir"); ok {
 		dir = strings.TrimSpace(dir)
-		entries, _ := os.ReadDir(dir) // it may be missing, like an included file
+		entries, _ := os.ReadDir(workdir.Resolve(dir)) // it may be missing, like an included file
 		for _, e := range entries {
 			if filepath.Ext(e.Name()) == ".cnf" && !e.IsDir() {
 				paths = append(paths, filepath.Join(dir, e.Name()))

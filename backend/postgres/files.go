@@ -16,6 +16,7 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/internal/limited"
+	"github.com/dlock/dlock/internal/workdir"
 )
 
 // inHome returns the path of a file in the user's home directory, or "" without one.
@@ -85,7 +86,7 @@ func parseService(text, name, path string) (s settings, err error) {
 }
 
 func exists(path string) bool {
-	_, err := os.Stat(path)
+	_, err := os.Stat(workdir.Resolve(path))
 	return err == nil
 }
 
@@ -107,7 +108,7 @@ func (o Options) passwords(host pq.ConfigMultihost, database string) ([]string, 
 
 // storedPassword looks for a password in a file such as ~/.pgpass.
 func storedPassword(path string, host pq.ConfigMultihost, database, user string) (string, error) {
-	if info, err := os.Stat(path); err != nil {
+	if info, err := os.Stat(workdir.Resolve(path)); err != nil {
 		return "", nil
 	} else if info.Mode().Perm()&0o077 != 0 {
 		return "", fmt.Errorf("others may read %s; its mode must be 600", path)

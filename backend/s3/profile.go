@@ -16,6 +16,7 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/internal/limited"
+	"github.com/dlock/dlock/internal/workdir"
 )
 
 // Settings of a profile that can make the SDK refuse all of it.
@@ -120,7 +121,7 @@ func readAWSFile(variable, name, profilePrefix string) (awsFile, error) {
 		return f, err
 	}
 	f.text = respell(string(text), profilePrefix)
-	info, err := os.Stat(f.path)
+	info, err := os.Stat(workdir.Resolve(f.path))
 	f.unchanged = err == nil && info.Size() == int64(len(text)) && bytes.Equal(f.text, text)
 	return f, nil
 }
@@ -162,7 +163,7 @@ func (f awsFile) forSDK() (path string, done func(), err error) {
 		_, _ = w.Write(f.text) // fails only if the SDK has stopped reading
 	}()
 	path = fmt.Sprint("/dev/fd/", r.Fd())
-	if _, err := os.Stat(path); err == nil {
+	if _, err := os.Stat(workdir.Resolve(path)); err == nil {
 		return path, func() { r.Close() }, nil
 	}
 	r.Close()

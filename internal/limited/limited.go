@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 	"os"
+
+	"github.com/dlock/dlock/internal/workdir"
 )
 
 // Size limits, in bytes.
@@ -32,9 +34,9 @@ func ReadAll(r io.Reader, limit int64) ([]byte, error) {
 	return data, err
 }
 
-// ReadFile is os.ReadFile with a limit.
+// ReadFile is os.ReadFile with a limit. A relative path keeps its meaning after workdir.Leave.
 func ReadFile(path string, limit int64) ([]byte, error) {
-	f, err := os.Open(path)
+	f, err := os.Open(workdir.Resolve(path))
 	if err != nil {
 		return nil, err
 	}

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/dlock/dlock/internal/proc"
+	"github.com/dlock/dlock/internal/workdir"
 	"github.com/dlock/dlock/runner"
 )
 
@@ -83,6 +84,6 @@ func (l *Link) Detach(code int) error {
 	if _, err := fmt.Fprintln(os.Stdin, code); err != nil {
 		return err
 	}
-	_ = os.Chdir("/")
+	workdir.Leave()
 	return unix.Dup2(int(null.Fd()), 0)
 }
