@@ -80,6 +80,17 @@ func (c *Command) Awaits(pid int) (found bool) {
 	return found
 }
 
+// Ending reports whether Spec.Process and all others that Wait waits for have ended, or are being stopped.
+func (c *Command) Ending() bool {
+	var done bool
+	err := c.ask(func(s *script) error {
+		s.reap()
+		done = s.done()
+		return nil
+	})
+	return done || errors.Is(err, ErrEnding)
+}
+
 // ask lets the loop call f, unless the job is ending.
 func (c *Command) ask(f func(*script) error) error {
 	answer := make(chan error, 1)

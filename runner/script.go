@@ -70,6 +70,9 @@ func (s *script) awaited() []proc.Process {
 
 func (s *script) stopping() bool { return !s.stop.killAt.IsZero() }
 
+// done reports whether no process is left to wait for.
+func (s *script) done() bool { return s.first.done() && len(s.joined) == 0 }
+
 func (s *script) reap() {
 	s.guard.reapEnded()
 	if s.stopping() {
@@ -94,7 +97,7 @@ func (s *script) over() bool {
 		// Look twice, since a list of processes is not a snapshot.
 		return len(append(s.tree().alive(), s.tree().alive()...)) == 0
 	}
-	if s.leaving || s.first.done() && len(s.joined) == 0 {
+	if s.leaving || s.done() {
 		return true
 	}
 	s.guard.checkSessions(s.first.sessions, s.first.tree.since+1)

@@ -29,6 +29,7 @@ const (
 	join    action = "join"
 	release action = "release"
 	awaits  action = "awaits"
+	finish  action = "finish"
 )
 
 // request and answer are the only messages of a connection. The two sides may be different releases.
@@ -66,6 +67,12 @@ func Awaits(ctx context.Context, token string) bool {
 // Release makes the keeper of a token release its lock and leave its script alone. It returns after the release.
 func Release(ctx context.Context, token string) error {
 	return send(ctx, request{Action: release, Token: token})
+}
+
+// Finish waits until the keeper of a token has released its lock, if its job has ended. Otherwise it returns at once.
+// Only the lock service knows the outcome.
+func Finish(ctx context.Context, token string) {
+	_ = send(ctx, request{Action: finish, Token: token})
 }
 
 func send(ctx context.Context, r request) error {

@@ -19,6 +19,7 @@ type answers struct{ join, release error }
 func (a answers) Join(int) error    { return a.join }
 func (answers) Awaits(pid int) bool { return pid == 7 || pid == os.Getpid() }
 func (a answers) Release() error    { return a.release }
+func (answers) Finish()             {}
 
 func TestErrorsReachTheClient(t *testing.T) {
 	token := uuid.NewString()

@@ -20,6 +20,8 @@ type Handler interface {
 	Awaits(pid int) bool
 	// Release returns when the lock is released.
 	Release() error
+	// Finish returns when the lock is released, or at once if the job still runs.
+	Finish()
 }
 
 // Server is the keeper's side of the socket.
@@ -107,6 +109,9 @@ func (s *Server) carryOut(r request, from peer, h Handler) error {
 		return nil
 	case r.Action == awaits:
 		return ErrNotFound
+	case r.Action == finish:
+		h.Finish()
+		return nil
 	case !from.trusted:
 		return errors.New("no permission: another user has taken this lock with --pid")
 	case r.Action == release:

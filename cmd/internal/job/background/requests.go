@@ -62,6 +62,13 @@ func (r *Requests) Release() error {
 	return r.releaseErr
 }
 
+// Finish implements keeper.Handler.
+func (r *Requests) Finish() {
+	if r.command.Ending() {
+		<-r.released
+	}
+}
+
 func forClient(err error) error {
 	if errors.Is(err, runner.ErrEnding) {
 		return keeper.ErrEnding
