@@ -68,7 +68,7 @@ func (a *Attempt) awaitMember(ctx context.Context, slot Lock) (Lock, error) {
 			return l, acquire.ErrStartOver
 		case isBusy && !told && pause >= worthALine:
 			told = true
-			a.plan.Waiting.ProgressOf(req.Name).Waiting(backend.Wait{Holders: busy.Holders, Ahead: busy.Ahead})
+			a.reportMemberWait(ctx, slot, busy)
 		}
 		if v.ahead == 0 && pause >= worthAQueue && !a.plan.keepsOnlyMember() {
 			queues.join(ctx, a, v.holders)
@@ -81,6 +81,15 @@ func (a *Attempt) awaitMember(ctx context.Context, slot Lock) (Lock, error) {
 		case <-time.After(pause):
 		}
 	}
+}
+
+// reportMemberWait reports the wait for a member until ctx ends.
+func (a *Attempt) reportMemberWait(ctx context.Context, slot Lock, busy *backend.BusyError) {
+	first := backend.Wait{Holders: busy.Holders, Ahead: busy.Ahead}
+	a.plan.Waiting.ProgressOf(slot.Name).Follow(ctx, first, func(ctx context.Context) backend.Wait {
+		v := a.viewPool(ctx, slot.Grant().Fence)
+		return backend.Wait{Holders: v.holders, Ahead: v.ahead}
+	})
 }
 
 // blocksOneOf reports whether one of these holders of members waits for a lock of this run. The order of names does not

@@ -94,10 +94,16 @@ func (a *Attempt) awaitEnd(ctx context.Context, h backend.Holder) error {
 		return nil // the service makes the run wait
 	case isParent:
 		return &acquire.ParentError{Holder: h}
+	case req.NoWait && acquire.AwaitEndedScripts(ctx, busy.Holders):
+		return a.checkEnded(ctx, h.Token, "")
 	case req.NoWait:
 		return busy
 	}
-	a.plan.Waiting.ProgressOf(req.Name).Waiting(backend.Wait{Holders: busy.Holders})
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	a.plan.Waiting.ProgressOf(req.Name).Follow(ctx, backend.Wait{Holders: busy.Holders}, func(ctx context.Context) backend.Wait {
+		return backend.Wait{Holders: a.statesOf(ctx, []string{req.Name})[req.Name].Holders}
+	})
 	wait := cmp.Or(a.plan.Waiting.Wait, backend.MaxTTL)
 	err := a.service.AwaitRelease(ctx, req.Name, h.Token, wait-time.Since(a.asked))
 	if still, ok := errors.AsType[*backend.BusyError](err); ok {

@@ -98,7 +98,7 @@ func (u *Printer) FirstReport() time.Duration {
 		return 0
 	case u.Terminal:
 		return 10 * time.Second
-	case u.CI:
+	case u.CI, u.Verbose:
 		return time.Minute
 	}
 	return 0

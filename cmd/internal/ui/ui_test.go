@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"io"
 	"testing"
+	"time"
 )
 
 func TestMessagesAreOneLine(t *testing.T) {
@@ -74,5 +75,19 @@ func TestLaterMessagesWaitForTheSignalHandlers(t *testing.T) {
 	u.Flush()
 	if got, want := out.String(), "dlock: warning: early\nready\ndlock: warning: late\n"; got != want {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestWhoReadsThatAWaitGoesOn(t *testing.T) {
+	for u, want := range map[*Printer]time.Duration{
+		{}:                              0,
+		{Verbose: true}:                 time.Minute,
+		{CI: true}:                      time.Minute,
+		{CI: true, Quiet: true}:         0,
+		{Verbose: true, Terminal: true}: 10 * time.Second,
+	} {
+		if got := u.FirstReport(); got != want {
+			t.Errorf("%+v: the first report comes after %v, want %v", u, got, want)
+		}
 	}
 }

@@ -34,6 +34,9 @@ type Options struct {
 
 	OnBusy  func()             // called before a wait begins
 	OnToken func(token string) // called with each token before anybody else can see it
+
+	// OnNested is called if a lock was granted beside a holder that has started this process.
+	OnNested func(req backend.Request, outer backend.Holder)
 }
 
 // errWaitOver cancels the request when Options.Wait is over.
@@ -78,6 +81,10 @@ func (a *Attempt) takeInTurn(ctx context.Context, locks []*held.Lock) error {
 		req := w.req
 		req.Token = w.newToken()
 		l, err := w.take(ctx, req)
+		if req.NoWait && worthSecondTry(ctx, err) {
+			req.Token = w.newToken()
+			l, err = w.take(ctx, req)
+		}
 		locks[w.index] = l
 		if cancelled(ctx) {
 			return context.Cause(ctx)

@@ -22,8 +22,8 @@ func TestReport(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), 200*time.Second)
 			defer cancel()
 			var said []time.Duration
-			look := func(context.Context) (view, error) { return view{}, nil }
-			report(ctx, first, look, func(_ backend.Wait, waited time.Duration) { said = append(said, waited) })
+			p := Progress{FirstReport: first, StillWaiting: func(_ backend.Wait, waited time.Duration) { said = append(said, waited) }}
+			p.report(ctx, func(context.Context) (backend.Wait, error) { return backend.Wait{}, nil })
 			if !slices.Equal(said, want) {
 				t.Errorf("first pause %v: reports after %v, want %v", first, said, want)
 			}
@@ -31,7 +31,7 @@ func TestReport(t *testing.T) {
 	}
 }
 
-// A waiting user reads what the service answered last, once in each outage.
+// A waiting user reads what the service answered last, once in a short outage.
 func TestOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var said []error
@@ -51,6 +51,20 @@ func TestOutage(t *testing.T) {
 		synctest.Wait()
 		if len(said) != 1 || !errors.Is(said[0], loading) {
 			t.Errorf("said %v", said)
+		}
+	})
+}
+
+func TestLongOutageIsReportedEachMinute(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		said := make(chan error, 100)
+		o := &outage{say: func(last error) { said <- last }}
+		o.failed(nil)
+		time.Sleep(3 * time.Minute)
+		o.end()
+		time.Sleep(time.Hour)
+		if len(said) != 3 {
+			t.Errorf("%d reports in three minutes, want 3", len(said))
 		}
 	})
 }

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/backend/contend"
+	"github.com/dlock/dlock/internal/backoff"
 	"github.com/dlock/dlock/internal/held"
 )
 
@@ -16,7 +18,7 @@ const longestSilence = time.Minute
 type Progress struct {
 	Waiting  func(backend.Wait)         // called once, if the lock is busy
 	Acquired func(waited time.Duration) // called if the lock was busy before
-	Outage   func(last error)           // called if the service does not work; last is nil if it has not answered at all
+	Outage   func(last error)           // called each minute while the service does not work; last is nil if it has not answered at all
 
 	// StillWaiting is called from time to time during the wait, for the first time after FirstReport. Each call
 	// costs a request. With 0 it is never called.
@@ -44,14 +46,24 @@ func (o Options) ProgressOf(name string) Progress {
 	return p
 }
 
-// report calls say from time to time until ctx ends. The pauses start with first and double up to longestSilence.
-func report(ctx context.Context, first time.Duration, look looker, say func(backend.Wait, time.Duration)) {
-	if first == 0 {
+// Follow reports a wait outside the queue of the service: first at once, and then the results of look until ctx ends.
+func (p Progress) Follow(ctx context.Context, first backend.Wait, look func(context.Context) backend.Wait) {
+	p.Waiting(first)
+	go p.report(ctx, func(ctx context.Context) (backend.Wait, error) { return look(ctx), nil })
+}
+
+// report calls StillWaiting from time to time until ctx ends. The pauses start with FirstReport and double up to
+// longestSilence. It skips errors, since the request for the lock reports them.
+func (p Progress) report(ctx context.Context, look func(context.Context) (backend.Wait, error)) {
+	if p.FirstReport == 0 {
 		return
 	}
 	began := time.Now()
-	for v := range look.repeat(ctx, first, longestSilence) {
-		say(backend.Wait{Holders: v.holders, Ahead: len(v.ahead())}, time.Since(began))
+	pauses := backoff.New(p.FirstReport, longestSilence)
+	for contend.Sleep(ctx, pauses.Next()) == nil {
+		if wait, err := look(ctx); err == nil && ctx.Err() == nil {
+			p.StillWaiting(wait, time.Since(began))
+		}
 	}
 }
 
@@ -99,6 +111,9 @@ func (o *outage) end() {
 func (o *outage) tell() {
 	o.mu.Lock()
 	last, over := o.last, o.timer == nil
+	if !over {
+		o.timer.Reset(longestSilence)
+	}
 	o.mu.Unlock()
 	if !over {
 		o.say(last)

@@ -3,6 +3,7 @@ package acquire
 import (
 	"context"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/dlock/dlock/internal/locks/cijob"
 	"github.com/dlock/dlock/internal/locks/keeper"
 	"github.com/dlock/dlock/internal/locks/owner"
+	"github.com/dlock/dlock/internal/proc"
 )
 
 // parent finds the holder for which this process would wait without end.
@@ -19,6 +21,25 @@ func parent(holders []backend.Holder) (backend.Holder, bool) {
 		return h, true
 	}
 	return Inherited(holders)
+}
+
+// reportNested calls OnNested if req has got a second slot or shared hold of its parent's lock. The same request fails with a
+// *ParentError whenever it would have to wait.
+func (w *waiter) reportNested(ctx context.Context, req backend.Request) {
+	if w.o.OnNested == nil || req.Mode.Kind == backend.Exclusive || !mayBeNested(req) {
+		return
+	}
+	v, _ := newLooker(w.b, req)(ctx) // a failure costs only the warning
+	others := slices.DeleteFunc(v.holders, func(h backend.Holder) bool { return h.Token == req.Token })
+	if h, found := parent(others); found {
+		w.o.OnNested(req, h)
+	}
+}
+
+// mayBeNested reports whether the owner of req shows signs of an outer dlock. It saves all other runs a request.
+func mayBeNested(req backend.Request) bool {
+	_, inJob := cijob.ByName(req.Name)
+	return inJob || os.Getenv("DLOCK_HELD") != "" || proc.ReadTag(req.Owner.PID) != 0
 }
 
 // Inherited finds the lock of a dlock run --token that has started this process, or of its CI job. The service knows

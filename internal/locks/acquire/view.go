@@ -63,6 +63,12 @@ func (look looker) briefly() (view, error) {
 	return look(ctx)
 }
 
+// wait returns what the waiter waits for now.
+func (look looker) wait(ctx context.Context) (backend.Wait, error) {
+	v, err := look(ctx)
+	return backend.Wait{Holders: v.holders, Ahead: len(v.ahead())}, err
+}
+
 // repeat yields views until ctx ends. The pause before each doubles from first up to last. It skips errors, since the
 // request for the lock reports them.
 func (look looker) repeat(ctx context.Context, first, last time.Duration) iter.Seq[view] {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -23,6 +24,8 @@ type waiter struct {
 	order *order // nil without --replace and --supersede
 	asked time.Time
 	first atomic.Pointer[firstWait]
+
+	nested sync.Once // a run may take its locks more than once
 }
 
 // firstWait is what a waiter learned when the service first reported the lock as busy.
@@ -53,6 +56,7 @@ func (w *waiter) take(ctx context.Context, req backend.Request) (*held.Lock, err
 	if first != nil {
 		w.say.Acquired(time.Since(first.since))
 	}
+	w.nested.Do(func() { w.reportNested(ctx, req) })
 	return l, nil
 }
 
@@ -151,7 +155,7 @@ func (w *waiter) begin(ctx context.Context, req backend.Request, wait backend.Wa
 // watch starts the goroutines that look at the lock during the wait. An ordinary wait without a reader needs none.
 func (w *waiter) watch(ctx context.Context, req backend.Request, wait backend.Wait, leave func(error)) {
 	look := newLooker(w.b, req)
-	go report(ctx, w.say.FirstReport, look, w.say.StillWaiting)
+	go w.say.report(ctx, look.wait)
 	if limit := w.queueLimit(); limit.most > 0 {
 		go limit.watch(ctx, look, leave)
 	}

@@ -1,0 +1,30 @@
+package acquire
+
+import (
+	"context"
+	"errors"
+
+	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/locks/keeper"
+	"github.com/dlock/dlock/internal/locks/owner"
+)
+
+// AwaitEndedScripts waits for the release of each holder that is a script of this host and has ended. Its keeper begins the
+// release only then, so the next call of that script may come first. It reports whether there was such a holder.
+func AwaitEndedScripts(ctx context.Context, holders []backend.Holder) (found bool) {
+	ctx, cancel := context.WithTimeout(ctx, AnswerLimit)
+	defer cancel()
+	for _, h := range holders {
+		if h.Owner.Watched && owner.StateOf(h.Owner) == owner.Ended {
+			keeper.Finish(ctx, h.Token)
+			found = true
+		}
+	}
+	return found
+}
+
+// worthSecondTry waits for the ended scripts that have made a request fail, and reports whether there were any.
+func worthSecondTry(ctx context.Context, err error) bool {
+	busy, isBusy := errors.AsType[*backend.BusyError](err)
+	return isBusy && AwaitEndedScripts(ctx, busy.Holders) && ctx.Err() == nil
+}
