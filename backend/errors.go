@@ -42,9 +42,18 @@ type BusyError struct {
 func (*BusyError) Error() string { return "busy" }
 
 // OtherSlots returns the error for a request that asks for another number of slots than the holders.
-func OtherSlots(wanted, now int) error {
-	return fmt.Errorf("%w: %d slots asked for, but the lock has %d now", ErrInvalid, wanted, now)
+func OtherSlots(wanted, now int) error { return otherSlotsError{wanted, now} }
+
+type otherSlotsError struct{ wanted, now int }
+
+func (e otherSlotsError) Error() string {
+	return fmt.Sprintf("%v: %d slots asked for, but the lock has %d now", ErrInvalid, e.wanted, e.now)
 }
+
+func (otherSlotsError) Unwrap() error { return ErrInvalid }
+
+// CurrentSlots returns the holders' number, for the hint of the command line.
+func (e otherSlotsError) CurrentSlots() int { return e.now }
 
 // ServiceError is an error of a lock service, in words that contain no secret.
 type ServiceError struct {

@@ -45,6 +45,7 @@ func (a *app) startKeeper(o *acquireOptions, task background.Task, signals *runn
 			return err
 		}
 	}
+	a.warnInteractive(o.name, task.Process)
 	switch code, err := background.Start(task, signals); {
 	case err != nil:
 		return err

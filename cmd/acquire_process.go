@@ -5,6 +5,7 @@ import (
 
 	"github.com/dlock/dlock/internal/locks/owner"
 	"github.com/dlock/dlock/internal/proc"
+	"github.com/dlock/dlock/internal/text"
 	"github.com/dlock/dlock/runner"
 )
 
@@ -29,4 +30,23 @@ func (a *app) findProcess(o *acquireOptions) (proc.Process, error) {
 	a.ui.Warn(o.name, "%s", msg)
 	a.ui.FollowUp(hint)
 	return p, nil
+}
+
+// warnInteractive warns if the process of --pid is a person's shell.
+func (a *app) warnInteractive(name string, p proc.Process) {
+	shell, found := owner.InteractiveShell(p)
+	if !found {
+		return
+	}
+	run := "run"
+	if isOn(a.settings.flags, "shared") {
+		run += " --shared"
+	}
+	for _, flag := range []string{"pool", "slots"} {
+		if isOn(a.settings.flags, flag) {
+			run += " --" + flag + " " + text.ShellQuote(lookup(a.settings.flags, flag).value)
+		}
+	}
+	a.ui.Warn(name, "--pid: process %d is an interactive shell. If the lock is lost or released by force, dlock kills it and all its jobs", p.PID)
+	a.ui.FollowUp("next time, take the lock for a new shell: " + a.settings.next(run, name) + " -- " + shell)
 }

@@ -145,6 +145,7 @@ func (a *app) explain(lock string, err error) *exitError {
 		start   *runner.StartError
 		early   *held.EarlyLossError
 		busy    *backend.BusyError
+		slots   otherSlotsError
 		path    *fs.PathError
 		e       = &exitError{lock: lock, msg: strings.TrimPrefix(err.Error(), backend.ErrInvalid.Error()+": ")}
 	)
@@ -177,6 +178,8 @@ func (a *app) explain(lock string, err error) *exitError {
 		e.code = exitUnavailable
 	case errors.Is(err, backend.ErrDenied):
 		e.code, e.hint = exitDenied, "for details: "+a.settings.next("doctor")
+	case errors.As(err, &slots):
+		e.code, e.hint = exitUsage, a.settings.otherSlotsHint(lock, slots.CurrentSlots())
 	case errors.Is(err, backend.ErrInvalid), errors.Is(err, backend.ErrUnsupported):
 		e.code = exitUsage
 	case errors.Is(err, backend.ErrUnavailable), errors.Is(err, context.DeadlineExceeded):

@@ -1,6 +1,7 @@
 package cmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -52,12 +53,16 @@ func checkTTL(ttl time.Duration, limits backend.Limits) error {
 // take gets all locks of the plan or none. Signals cancel it.
 func (a *app) take(service *locks.Service, plan locks.Plan, f *lockFlags, signals *runner.Signals) (taken []locks.Lock, err error) {
 	a.ui.Detail(plan.Requests[0].Name, "lock service: %s", status.DescribeService(service.Limits()))
+	var attempt *locks.Attempt
 	if plan.Token == "" && a.settings.path() == "" {
 		mistakes.WarnUnprotected(a.ui, service.Backend(), plan.Requests)
+		plan.Waiting.OnNested = func(req backend.Request, outer backend.Holder) {
+			warnNested(a.ui, req, cmp.Or(hintWithoutReentrant(plan, attempt), a.settings.selfDeadlockHint(req, outer)))
+		}
 	}
 	wait := interrupt.NewWait(signals)
 	plan.Waiting.OnBusy = wait.Begin
-	attempt, err := service.Ask(plan)
+	attempt, err = service.Ask(plan)
 	if err != nil {
 		return nil, err
 	}
@@ -71,10 +76,8 @@ func (a *app) take(service *locks.Service, plan locks.Plan, f *lockFlags, signal
 	case isLockError:
 		e := a.explain(failed.Request.Name, a.notAcquired(failed.Request, f, failed.Err))
 		switch _, own := errors.AsType[*acquire.ParentError](failed.Err); {
-		case own && len(plan.Requests) > 1:
-			e.hint = "leave this lock out, or use another lock name" // --also refuses --reentrant
-		case own && attempt.KeepsOnlyMember():
-			e.hint = "use the member that you have. Parallel workers need " + ownPID // acquire --pool refuses --reentrant
+		case own:
+			e.hint = cmp.Or(hintWithoutReentrant(plan, attempt), e.hint)
 		case e.outcome == outcomeBusy && attempt.FileInUse():
 			a.settings.explainFileInUse(e)
 		case e.outcome == outcomeBusy && plan.Periodic():

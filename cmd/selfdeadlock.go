@@ -5,6 +5,8 @@ import (
 	"os"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/cmd/internal/ui"
+	"github.com/dlock/dlock/internal/locks"
 	"github.com/dlock/dlock/internal/locks/owner"
 )
 
@@ -43,4 +45,28 @@ func (s settings) selfDeadlockHint(req backend.Request, h backend.Holder) string
 		return "to use the same lock, add --reentrant"
 	}
 	return "parallel workers need a second lock, as in " + s.next("run", req.Name+"-workers") + " -- COMMAND. " + nested
+}
+
+// hintWithoutReentrant returns the remedy for a command line that refuses --reentrant, or else "".
+func hintWithoutReentrant(plan locks.Plan, attempt *locks.Attempt) string {
+	switch {
+	case len(plan.Requests) > 1: // --also
+		return "leave this lock out, or use another lock name"
+	case attempt.KeepsOnlyMember(): // acquire --pool
+		return "use the member that you have. Parallel workers need " + ownPID
+	}
+	return ""
+}
+
+// warnNested warns of a second slot or shared hold of a parent's lock. The command is protected, so --quiet hides this.
+func warnNested(u *ui.Printer, req backend.Request, hint string) {
+	if u.Quiet {
+		return
+	}
+	what := "slot"
+	if req.Mode.Kind == backend.Shared {
+		what = "shared hold"
+	}
+	u.Warn(req.Name, "you already hold this lock, and this takes a second %s. It will fail whenever it would have to wait", what)
+	u.FollowUp(hint)
 }

@@ -42,9 +42,31 @@ func WarnMisread(u *ui.Printer, c *cobra.Command, line, args []string) {
 			u.Hint("%q is one lock name, and not a pattern. To list all locks: %s", name, Suggest(c.Flags(), "inspect"))
 		}
 	}
+	warnCommas(u, c.Flags(), "also")
+	warnCommas(u, c.Flags(), "also-shared")
 	isTimeout := func(arg string) bool { return arg == "--timeout" || strings.HasPrefix(arg, "--timeout=") }
 	if c.Name() == "run" && slices.ContainsFunc(line, isTimeout) && !c.Flags().Changed("max-run") {
 		u.Hint("as with flock(1), --timeout limits only the wait for the lock. To limit the command, use --max-run")
+	}
+}
+
+// warnCommas warns of "--also a,b", which takes neither a nor b.
+func warnCommas(u *ui.Printer, flags *pflag.FlagSet, flag string) {
+	if !flags.Changed(flag) {
+		return
+	}
+	names, _ := flags.GetStringArray(flag)
+	for _, name := range names {
+		var separate []string
+		for part := range strings.SplitSeq(name, ",") {
+			if part = strings.TrimSpace(part); part != "" {
+				separate = append(separate, "--"+flag+" "+text.ShellQuote(part))
+			}
+		}
+		if strings.Contains(name, ",") && len(separate) > 0 {
+			u.Warn(name, "--%s takes no list, so this is one lock with a comma in its name", flag)
+			u.FollowUp("write one flag for each lock: " + strings.Join(separate, " "))
+		}
 	}
 }
 

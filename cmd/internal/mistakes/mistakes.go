@@ -35,6 +35,12 @@ func Suggest(flags *pflag.FlagSet, subcommand string, args ...string) string {
 	return words
 }
 
+// SuggestWait returns a shell command that waits until a lock is free. It takes no lock, since a run would replace the
+// result of the job that it has waited for.
+func SuggestWait(flags *pflag.FlagSet, name string) string {
+	return "while " + Suggest(flags, "inspect -q", name) + "; do sleep 1; done"
+}
+
 // repeatedFlags returns the flags that select the locks, each after a blank, for hints that suggest
 // a command. It hides URLs that may contain a password.
 func repeatedFlags(flags *pflag.FlagSet) string {

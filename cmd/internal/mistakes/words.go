@@ -22,7 +22,6 @@ var intents = []struct{ words, purpose, command, args string }{
 	{"pause suspend hold disable", "keep jobs from starting", "acquire --ttl 4h --reason TEXT", "NAME"},
 	{"lock", "run a command under a lock (dlock acquire takes one without a command)", "run", "NAME COMMAND"},
 	{"take get", "take a lock", "acquire --ttl 10m", "NAME"},
-	{"wait await", "wait until the lock is free", "run", "NAME true"},
 	{"log logs history last", "see the last run (dlock stores no output)", "inspect", "NAME"},
 	{"show info describe who ps top watch", "see holders and waiters", "inspect", "NAME"},
 	{"rm remove delete prune clean", "remove a free lock", "forget", "NAME"},
@@ -45,11 +44,18 @@ func UnknownSubcommand(c *cobra.Command, args []string) error {
 }
 
 func subcommandHint(root *cobra.Command, word string, rest []string) string {
+	name := "NAME"
+	if len(rest) > 0 {
+		name = rest[0]
+	}
+	if strings.EqualFold(word, "wait") || strings.EqualFold(word, "await") {
+		return "to wait until the lock is free: " + SuggestWait(root.Flags(), name)
+	}
 	for _, intent := range intents {
 		if slices.Contains(strings.Fields(intent.words), strings.ToLower(word)) {
 			args := strings.Fields(intent.args)
-			if len(args) > 0 && len(rest) > 0 {
-				args[0] = rest[0]
+			if len(args) > 0 {
+				args[0] = name
 			}
 			return "to " + intent.purpose + ": " + Suggest(root.Flags(), intent.command, args...)
 		}
@@ -87,7 +93,8 @@ func hasTypographicDash(word string) bool {
 
 // missingFlags lists flags of other programs for which dlock has another way.
 var missingFlags = []struct{ subcommand, flags, hint string }{
-	{"run", "force f", "to run a periodic job again, leave out --once-per. To stop the holder of the lock first, use --replace"},
+	{"run", "force f", "to run a failed periodic job again, use --retry-failed. To repeat a success, leave out --cron or --once-per. " +
+		"To stop the holder of the lock first, use --replace"},
 	{"acquire", "force f", "to stop the holder of the lock first, use --replace"},
 	{"run", "dry-run", "to see whether the lock is free and the job is due: dlock inspect NAME"},
 	{"run", "c", ShellCommandHint},
