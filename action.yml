@@ -2,7 +2,7 @@ name: dlock
 description: Hold a lock of dlock from this step to the end of the job. Builds dlock if it is not in PATH.
 inputs:
   name:
-    description: The name of the lock.
+    description: The name of the lock, or of the pool.
     required: true
   backend:
     description: The URL of the lock service. The default is $DLOCK_BACKEND.
@@ -21,6 +21,8 @@ inputs:
     description: If true, share the lock with other jobs that set this.
   slots:
     description: Let this many jobs hold the lock at once.
+  pool:
+    description: Take one free member of this list, such as rig1,rig2.
   reason:
     description: What others see while they wait. The default is the address of the job.
 outputs:
@@ -28,6 +30,8 @@ outputs:
     description: The token, for dlock run --token.
   fence:
     description: The fencing token.
+  member:
+    description: The member of the pool that this job holds.
 runs:
   using: node24
   main: action/main.js

@@ -3,95 +3,17 @@
 'use strict';
 
 const assert = require('node:assert/strict');
-const { execFileSync, spawn } = require('node:child_process');
-const { once } = require('node:events');
+const { execFileSync } = require('node:child_process');
 const fs = require('node:fs');
-const os = require('node:os');
 const path = require('node:path');
 const { describe, it } = require('node:test');
-const { setTimeout: sleep } = require('node:timers/promises');
+const { Job, script, inspect, lines, values, until, waits, ends } = require('./testjob');
 
 assert.ok(process.env.DLOCK_BACKEND, 'set DLOCK_BACKEND');
-
-const metadata = fs.readFileSync(path.join(__dirname, '../action.yml'), 'utf8');
-const script = (key) => path.join(__dirname, '..', metadata.match(`\n  ${key}: (.*)`)[1]);
-const inspect = (name) => JSON.parse(execFileSync('dlock', ['inspect', '--json', '--', name])).locks[0];
-const lines = (file) => (fs.existsSync(file) ? fs.readFileSync(file, 'utf8').split('\n').slice(0, -1) : []);
-const values = (file) => Object.fromEntries(lines(file).map((line) => line.match(/(.*?)=(.*)/).slice(1)));
-const prefixed = (prefix, object) => Object.fromEntries(Object.entries(object).map(([k, v]) => [prefix + k, v]));
-
-const patience = 60_000; // ms
 
 // The tests mostly wait, and each has its own lock.
 const tests = [];
 const test = (name, work) => tests.push([name, work]);
-
-async function until(condition) {
-  for (const began = performance.now(); !condition(); await sleep(50)) {
-    assert.ok(performance.now() - began < patience, `still false: ${condition}`);
-  }
-}
-
-// A job with one use of the action. Each of its steps is a process with the fields log and code.
-class Job {
-  constructor(t, inputs, env = {}) {
-    this.t = t;
-    this.dir = fs.mkdtempSync(path.join(os.tmpdir(), 'dlock-job-'));
-    this.files = Object.fromEntries(['OUTPUT', 'STATE', 'ENV', 'PATH'].map((name) => [`GITHUB_${name}`, `${this.dir}/${name}`]));
-    this.env = { ...process.env, CI: 'true', GITHUB_ACTIONS: 'true', RUNNER_TEMP: this.dir, ...this.files, ...env };
-    this.inputs = prefixed('INPUT_', { TTL: '2m', WAIT: '', ...inputs });
-    t.after(() => fs.rmSync(this.dir, { recursive: true, force: true }));
-  }
-
-  // Returns a further use of the action in this job.
-  again(inputs) {
-    return new Job(this.t, inputs, { GITHUB_ENV: this.files.GITHUB_ENV });
-  }
-
-  start(program, args, own) {
-    const env = { ...this.env, ...values(this.env.GITHUB_ENV), ...own };
-    env.PATH = [...lines(this.files.GITHUB_PATH), env.PATH].join(':');
-    const step = spawn(program, args, { env, stdio: ['ignore', 'pipe', 'pipe'] });
-    step.log = '';
-    for (const stream of [step.stdout, step.stderr]) stream.on('data', (data) => (step.log += data));
-    step.code = once(step, 'close').then(([code, signal]) => code ?? signal);
-    this.t.after(() => step.kill());
-    return step;
-  }
-
-  get outputs() {
-    return values(this.files.GITHUB_OUTPUT);
-  }
-
-  main(...nodeOptions) {
-    return this.start(process.execPath, [...nodeOptions, script('main')], this.inputs);
-  }
-
-  // It gets no inputs, as in a nested composite action.
-  post() {
-    return this.start(process.execPath, [script('post')], prefixed('STATE_', values(this.files.GITHUB_STATE)));
-  }
-
-  plain(command, env = {}) {
-    return this.start('/bin/bash', ['-ec', command], { TOKEN: this.outputs.token, NAME: this.inputs.INPUT_NAME, ...env });
-  }
-
-  guarded(command) {
-    return this.plain('exec dlock run --token "$TOKEN" "$NAME" -c "$COMMAND"', { COMMAND: command });
-  }
-}
-
-async function waits(job) {
-  const step = job.main();
-  await until(() => step.log.includes('waiting'));
-  return step;
-}
-
-async function ends(step, code = 0) {
-  const limit = sleep(patience, 'the step or one of its processes does not end', { ref: false });
-  assert.equal(await Promise.race([step.code, limit]), code, step.log);
-  return step.log;
-}
 
 for (const outcome of ['succeeds', 'fails', 'is cancelled']) {
   test(`two jobs of three steps do not interleave if the first ${outcome}`, async (t) => {
@@ -168,6 +90,37 @@ test('the lock outlasts its TTL between steps, and expires if the post step neve
   assert.match(await ends(new Job(t, { NAME: 'renewed', WAIT: '5s' }).main(), 75), /::error::/);
   fs.rmSync(holder.dir, { recursive: true });
   await ends(holder.plain('dlock run --wait 1m renewed -- true'));
+});
+
+// Starts the main step below a process with the name of the runner's worker, which then stays.
+function startWorker(job) {
+  const worker = `${job.dir}/Runner.Worker`;
+  fs.symlinkSync('/bin/sh', worker);
+  return job.start(worker, ['-c', '"$@"; while sleep 0.2; do :; done', 'sh', process.execPath, script('main')], job.inputs);
+}
+
+test('the lock lasts as long as the worker of its job, and its guarded steps', async (t) => {
+  const job = new Job(t, { NAME: 'orphan', TTL: '6s' });
+  const worker = startWorker(job);
+  await until(() => worker.log.includes('holds the lock'));
+  await ends(new Job(t, { NAME: 'orphan', WAIT: '8s' }).main(), 75);
+  const step = job.guarded('echo running; exec sleep 300');
+  await until(() => step.log.includes('running'));
+  worker.kill('SIGKILL');
+  await ends(new Job(t, { NAME: 'orphan', WAIT: '8s' }).main(), 75);
+  step.kill();
+  await ends(new Job(t, {}).plain('dlock run --wait 50s orphan -- true'));
+});
+
+test('a job whose worker is killed leaves the queue', async (t) => {
+  const holder = new Job(t, { NAME: 'orphan waits' });
+  await ends(holder.main());
+  const worker = startWorker(new Job(t, { NAME: 'orphan waits' }));
+  await until(() => worker.log.includes('waiting'));
+  worker.kill('SIGKILL');
+  await ends(worker, 'SIGKILL'); // also waits for the main step, which has the same output
+  await ends(holder.post());
+  assert.equal(inspect('orphan waits').state, 'free');
 });
 
 test('a lost lock stops guarded steps and fails the job', async (t) => {
@@ -342,12 +295,13 @@ if (!process.env.DLOCK_BACKEND.startsWith('file:')) { // files have no outages
   });
 }
 
-const recipe = fs.readFileSync(path.join(__dirname, '../docs/ci.md'), 'utf8').match(/```yaml\n(.*?)```/s)[1];
+const workflows = fs.readFileSync(path.join(__dirname, '../docs/ci.md'), 'utf8').match(/```yaml\n.*?```/gs);
+const recipe = workflows[0];
 
 // Starts a step with the shell of the manual's recipe.
-function recipeStep(job, text) {
+function recipeStep(job, text, workflow = recipe) {
   fs.writeFileSync(`${job.dir}/step`, text);
-  const [program, ...args] = recipe.match(/shell: (.*)/)[1].replace('{0}', `${job.dir}/step`).split(' ');
+  const [program, ...args] = workflow.match(/shell: (.*)/)[1].replace('{0}', `${job.dir}/step`).split(' ');
   return job.start(program, args);
 }
 
@@ -373,6 +327,26 @@ test('the recipe of the manual runs all lines of a step, and none without the lo
   await ends(next.post());
   await ends(recipeStep(job, `dlock inspect --quiet ${name}`)); // it takes the free lock again
   await ends(job.post(), 76);
+});
+
+test('the recipe for a pool gives each job one member, and runs no step without it', async (t) => {
+  const workflow = workflows.find((text) => text.includes('pool:'));
+  const inputs = { NAME: workflow.match(/name: (\S+)/)[1], POOL: workflow.match(/pool: (\S+)/)[1] };
+  const [a, b, c] = [new Job(t, inputs), new Job(t, inputs), new Job(t, inputs)];
+  await Promise.all([ends(a.main()), ends(b.main())]);
+  assert.deepEqual([a.outputs.member, b.outputs.member].sort(), inputs.POOL.split(','));
+  assert.equal(await ends(recipeStep(b, 'echo "$DLOCK_SLOT"', workflow)), `${b.outputs.member}\n`);
+  await ends(new Job(t, { ...inputs, WAIT: '0' }).main(), 75);
+  const waiting = await waits(c);
+  await ends(b.post());
+  await ends(waiting);
+  assert.equal(c.outputs.member, b.outputs.member);
+  await ends(c.plain(`dlock release ${c.outputs.member} "$TOKEN"`));
+  await ends(c.post());
+  await ends(a.plain(`dlock release --force --yes ${a.outputs.member}`));
+  assert.doesNotMatch(await ends(recipeStep(a, 'echo unlocked', workflow), 76), /unlocked/);
+  await ends(a.post(), 76);
+  for (const name of [inputs.NAME, ...inputs.POOL.split(',')]) assert.equal(inspect(name).state, 'free');
 });
 
 // The stand-in for Go copies dlock. TestActionBuildsDlock uses the real one.

@@ -8,8 +8,9 @@ const fs = require('node:fs');
 const net = require('node:net');
 const { setTimeout: sleep } = require('node:timers/promises');
 const files = require('./files');
+const { hasEnded } = require('./worker');
 
-const [dir, program, name, ...flags] = process.argv.slice(2);
+const { dir, worker, program, acquireArgs } = JSON.parse(process.argv[2]);
 const workspace = process.cwd(); // relative paths in the settings begin there
 const ending = new AbortController();
 const exitUnavailable = 69;
@@ -19,9 +20,9 @@ const start = (args, stdio, env) => spawn(program, args, { cwd: fs.existsSync(wo
 const exitCode = async (child) => (await once(child, 'close'))[0] ?? 1;
 const tellMain = (message) => new Promise((resolve) => process.send(message, () => resolve()));
 
-// If the post step never runs, the runner still empties its temporary directory before the next job. But a step may have done
-// that too, so the lock is then left to expire.
-const abandoned = () => !fs.existsSync(dir);
+// No post step comes after the worker has ended, or after the runner has emptied its temporary directory for the next job.
+// A step may still run in both cases, so the lock is left to expire.
+const abandoned = () => !fs.existsSync(dir) || (worker !== null && hasEnded(worker));
 
 // Runs stop if the keeper has to end before the child does.
 async function untilEnd(child, stop) {
@@ -32,19 +33,20 @@ async function untilEnd(child, stop) {
 }
 
 async function acquire() {
-  const child = start(['acquire', '--json', ...flags, '--', name], ['ignore', 'pipe', 'pipe']);
+  const child = start(['acquire', '--json', ...acquireArgs], ['ignore', 'pipe', 'pipe']);
   let stdout = '';
-  child.stdout.on('data', (data) => (stdout += data));
+  child.stdout.setEncoding('utf8').on('data', (data) => (stdout += data));
   child.stderr.setEncoding('utf8').on('data', (log) => tellMain({ log }));
   const code = await untilEnd(child, () => child.kill());
   if (code !== 0) return { code };
   const [, fence] = stdout.match(/"fence":\s*(\d+)/); // a JavaScript number has only 53 bits
-  return { token: JSON.parse(stdout).token, fence };
+  const { name, token } = JSON.parse(stdout); // with a pool, name is the member
+  return { name, token, fence };
 }
 
 // Renews until the end, or until the lock is gone. dlock run gives up in a long outage, but the lock may outlast that.
 // After a line on its input, that same dlock stops the running steps and releases the lock.
-async function renew(token, onStart) {
+async function renew(name, token, onStart) {
   const idle = ['/bin/sh', '-c', 'echo started; read -r _'];
   const env = { ...process.env, DLOCK_JOB_LOCKS: JSON.stringify([{ name, token, dir, keeps: true }]) };
   while (!ending.signal.aborted) {
@@ -59,7 +61,7 @@ async function renew(token, onStart) {
 }
 
 // Releases a lock that is not released yet, or finds out that it was lost.
-async function release(token) {
+async function release(name, token) {
   if (fs.existsSync(files.released)) return 0;
   return exitCode(start(['release', '--', name, token], ['ignore', 'ignore', 'inherit']));
 }
@@ -67,24 +69,24 @@ async function release(token) {
 async function keep() {
   const cancel = () => ending.abort();
   process.on('message', cancel).on('disconnect', cancel);
-  const { token, fence, code } = await acquire();
+  const { name, token, fence, code } = await acquire();
   if (!token) return tellMain({ code });
 
   let renewals;
   const renewing = await new Promise((resolve) => {
-    renewals = renew(token, () => resolve(true)).then(() => resolve(false));
+    renewals = renew(name, token, () => resolve(true)).then(() => resolve(false));
   });
   if (!renewing) {
-    await release(token);
+    await release(name, token);
     await tellMain({ log: fs.readFileSync(files.log, 'utf8') });
     return tellMain({ code: exitUnavailable });
   }
   process.off('disconnect', cancel);
-  await tellMain({ token, fence });
+  await tellMain({ name, token, fence });
   if (process.connected) process.disconnect();
   await renewals;
   if (!ending.signal.aborted) await once(ending.signal, 'abort');
-  if (!abandoned()) return release(token);
+  if (!abandoned()) return release(name, token);
 }
 
 async function main() {

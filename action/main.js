@@ -7,6 +7,7 @@ const path = require('node:path');
 const files = require('./files');
 const { findDlock } = require('./install');
 const { input, save, say, annotate, fail, cancellation, step } = require('./runner');
+const { findWorker } = require('./worker');
 
 // The beginnings of the variables that select a lock service, or have its credentials.
 const servicePrefixes = ['DLOCK_BACKEND', 'DLOCK_NAMESPACE', 'DLOCK_OUTAGE', 'AWS_', 'CONSUL_', 'KUBE', 'MYSQL_', 'PG'];
@@ -33,7 +34,7 @@ function backendText(env) {
 }
 
 function acquireFlags(env) {
-  const names = ['wait', 'outage', 'supersede', 'max-waiters', 'shared', 'slots', 'reason'];
+  const names = ['wait', 'outage', 'supersede', 'max-waiters', 'shared', 'slots', 'pool', 'reason'];
   const hasOutage = env.DLOCK_OUTAGE || /[?&]outage=/.test(backendText(env));
   if (!hasOutage || input('ttl') !== defaultTTL) names.push('ttl');
   return names.filter(input).map((name) => `--${name}=${input(name)}`);
@@ -45,12 +46,12 @@ function saveSettings(dir, env) {
   fs.writeFileSync(path.join(dir, files.settings), JSON.stringify(settings), { mode: 0o600 });
 }
 
-// Resolves with the keeper's last message: {token, fence}, or {code} without the lock.
-function takeLock(dir, args, env, cancelled) {
-  const keeper = spawn(process.execPath, [path.join(__dirname, 'keeper.js'), dir, ...args], {
+// Resolves with the keeper's last message: {name, token, fence}, or {code} without the lock.
+function takeLock(task, env, cancelled) {
+  const keeper = spawn(process.execPath, [path.join(__dirname, 'keeper.js'), JSON.stringify(task)], {
     env,
     detached: true,
-    stdio: ['ignore', 'ignore', fs.openSync(path.join(dir, files.log), 'a', 0o600), 'ipc'],
+    stdio: ['ignore', 'ignore', fs.openSync(path.join(task.dir, files.log), 'a', 0o600), 'ipc'],
   });
   cancelled.addEventListener('abort', () => keeper.connected && keeper.send('cancel', () => {}));
   return new Promise((resolve, reject) => {
@@ -66,23 +67,26 @@ function takeLock(dir, args, env, cancelled) {
 
 step(async () => {
   const cancelled = cancellation();
-  const [name, env] = [input('name'), environment()];
+  const worker = findWorker(); // before the build, during which it may be killed
+  const [wanted, env] = [input('name'), environment()];
   // The state comes first. In a container, no signal reaches this step, and only the post step can end the wait.
   const dir = fs.mkdtempSync(path.join(process.env.RUNNER_TEMP, 'dlock-'));
   save('GITHUB_STATE', { dir });
   saveSettings(dir, env);
   if (!('DLOCK_BACKEND' in env || 'DLOCK_BACKEND_FILE' in env || fs.existsSync(machineFile))) {
-    annotate('warning', `No lock service is set, so jobs on other runners do not see the lock ${name}. Set the input "backend", and check that its secret exists.`);
+    annotate('warning', `No lock service is set, so jobs on other runners do not see the lock ${wanted}. Set the input "backend", and check that its secret exists.`);
   }
   const dlock = await findDlock(cancelled);
   cancelled.throwIfAborted();
-  const { token, fence, code } = await takeLock(dir, [dlock, name, ...acquireFlags(env)], env, cancelled);
+  const acquireArgs = [...acquireFlags(env), '--', wanted];
+  const { name, token, fence, code } = await takeLock({ dir, worker, program: dlock, acquireArgs }, env, cancelled);
   cancelled.throwIfAborted();
-  if (!token) return fail(`The lock ${name} was not acquired.`, code);
+  if (!token) return fail(`The lock ${wanted} was not acquired.`, code);
 
-  const locks = [...JSON.parse(process.env.DLOCK_JOB_LOCKS || '[]'), { name, namespace: env.DLOCK_NAMESPACE, token, dir }];
+  const pool = input('pool') ? wanted : undefined;
+  const locks = [...JSON.parse(process.env.DLOCK_JOB_LOCKS || '[]'), { name, pool, namespace: env.DLOCK_NAMESPACE, token, dir }];
   save('GITHUB_STATE', { dlock, name, token });
   if (process.env.GITHUB_ENV) save('GITHUB_ENV', { DLOCK_JOB_LOCKS: JSON.stringify(locks) });
-  save('GITHUB_OUTPUT', { token, fence });
-  say(`This job holds the lock ${name}.`);
+  save('GITHUB_OUTPUT', { token, fence, member: pool ? name : '' });
+  say(pool ? `This job holds ${name} of the pool ${pool}.` : `This job holds the lock ${name}.`);
 });
