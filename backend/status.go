@@ -39,7 +39,7 @@ type Owner struct {
 
 // Holder is a holder of a lock, as reported by the service.
 type Holder struct {
-	Token   string // empty for a foreign holder
+	Token   string // empty for a foreign holder, except in a BusyError for a key that may be a dlock's
 	Owner   Owner
 	Mode    Mode
 	Fence   uint64

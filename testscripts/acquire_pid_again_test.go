@@ -7,6 +7,7 @@ import (
 
 	"github.com/dlock/dlock/backend/backendtest/redistest"
 	"github.com/dlock/dlock/backend/backendtest/relay"
+	"github.com/dlock/dlock/backend/backendtest/tairtest"
 	"github.com/dlock/dlock/internal/locks/acquire"
 )
 
@@ -42,6 +43,21 @@ func TestNoWaitDoesNotWaitForTheSubshellOfAnEndedScript(t *testing.T) {
 		t.Errorf("after %v: %q, want a busy lock at once", took, out)
 	}
 	if out, err := shell(dir, dir, "rm held; dlock run -w 1m j -- true").CombinedOutput(); err != nil {
+		t.Errorf("%v\n%s", err, out)
+	}
+}
+
+// The second call comes when the release has cleared the record, but not yet the key.
+func TestScriptCanBeCalledAgainDuringAReleaseOnTair(t *testing.T) {
+	t.Parallel()
+	server, dir := tairtest.Start(t), t.TempDir()
+	slow := relay.New(t, server.Addr())
+	slow.Distance(300 * time.Millisecond)
+	c := shell(dir, dir, `sh -c 'dlock acquire -b $SLOW --reason first --pid $$ j || exit' || exit
+		while dlock inspect j | grep -q first; do :; done
+		dlock run -n j -- true`)
+	c.Env = append(c.Env, "SLOW=tair://"+slow.Addr(), "DLOCK_BACKEND=tair://"+server.Addr())
+	if out, err := c.CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)
 	}
 }

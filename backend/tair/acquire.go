@@ -8,6 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/google/uuid"
+
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/backend/internal/rediscommon"
@@ -74,7 +76,7 @@ func (c *acquisition) Try(ctx context.Context) (backend.Hold, error) {
 		if !c.req.NoWait {
 			err = c.observe(ctx, s)
 		}
-		return nil, cmp.Or(err, error(&backend.BusyError{Holders: s.status(c.req.Name).Holders}))
+		return nil, cmp.Or(err, error(c.busy(s)))
 	}
 	if err := c.b.node.RefuseReplica(ctx); err != nil {
 		return nil, err
@@ -96,6 +98,16 @@ func (c *acquisition) Try(ctx context.Context) (backend.Hold, error) {
 		return nil, c.tooSlow(sent)
 	}
 	return h, nil
+}
+
+// busy returns the error for a taken lock. A release clears the record before the key, and the holder looks foreign in
+// between. So a request that does not wait gets the token in the key, with which it can ask the keeper of an ended script.
+func (c *acquisition) busy(s *state) *backend.BusyError {
+	holders := s.status(c.req.Name).Holders
+	if c.req.NoWait && len(holders) == 1 && uuid.Validate(s.token) == nil {
+		holders[0].Token = s.token
+	}
+	return &backend.BusyError{Holders: holders}
 }
 
 // record makes the token the holder in the record, which has the fencing token and the last run.

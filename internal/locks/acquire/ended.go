@@ -15,7 +15,9 @@ func AwaitEndedScripts(ctx context.Context, holders []backend.Holder) (found boo
 	ctx, cancel := context.WithTimeout(ctx, AnswerLimit)
 	defer cancel()
 	for _, h := range holders {
-		if h.Owner.Watched && owner.StateOf(h.Owner) == owner.Ended {
+		ended := h.Owner.Watched && owner.StateOf(h.Owner) == owner.Ended
+		halfReleased := h.Owner.Kind == backend.Foreign && h.Token != "" // Tair releases in two steps
+		if ended || halfReleased {
 			keeper.Finish(ctx, h.Token)
 			found = true
 		}
