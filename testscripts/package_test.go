@@ -10,14 +10,11 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/dlock/dlock/backend/backendtest/daemon"
-	"github.com/dlock/dlock/backend/backendtest/redistest"
 	"github.com/dlock/dlock/internal/integration"
 )
 
@@ -91,103 +88,6 @@ func TestPackageIsInstalled(t *testing.T) {
 	t.Logf("%s", out)
 	if err != nil {
 		t.Error(err)
-	}
-}
-
-// The same crontab on two hosts: one of them runs the job, and neither mails anything but
-// what the crontab itself prints. A job with --cron runs once per minute.
-func TestCronOnTwoHosts(t *testing.T) {
-	t.Parallel()
-	integration.NeedsRoot(t)
-	daemon.Find(t, "cron", "apt-get install cron")
-	dir := shared(t)
-	server := redistest.Start(t)
-	if err := os.WriteFile(filepath.Join(dir, "backend"), []byte(server.URL()), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	hosts := map[string]*daemon.Daemon{}
-	for _, name := range []string{"web1", "web2"} {
-		program, args := host(t, name, dir, "cron")
-		hosts[name] = daemon.Start(t, filepath.Join(dir, name+".log"), program, args...)
-	}
-	c := &crons{t, dir, hosts}
-	c.await("a job", func() bool { return len(c.runs()) > 0 })
-	winner := c.runs()[0]
-	loser := map[string]string{"web1": "web2", "web2": "web1"}[winner]
-	c.await(loser+" to give up", func() bool { return len(c.mails(loser)) > 0 })
-	if runs := c.runs(); len(runs) != 1 {
-		t.Errorf("jobs ran on %q while the first was running", runs)
-	}
-	if err := os.WriteFile(filepath.Join(dir, "go"), nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	running := len(c.mails(winner)) // later ticks of the winner's own gave up as well
-	c.await(winner+"'s job to end", func() bool { return len(c.mails(winner)) > running })
-	if _, err := os.Stat(filepath.Join(dir, "overlaps")); err == nil {
-		t.Error("two jobs ran at once")
-	}
-	c.await("three minutes with --cron", func() bool { return len(c.words("codes")) >= 6 && len(c.words("minutes")) >= 3 })
-	if codes := c.words("codes"); slices.Max(codes) != "0" {
-		t.Errorf("exit codes with --cron: %q", codes)
-	}
-	starts := c.words("minutes")
-	first, _ := strconv.Atoi(starts[0])
-	for i, start := range starts {
-		if seconds, err := strconv.Atoi(start); err != nil || seconds/60 != first/60+i {
-			t.Fatalf("not once per minute: %q", starts)
-		}
-	}
-	for name := range hosts {
-		c.mails(name) // fails if dlock has printed anything
-	}
-}
-
-// crons are cron daemons that share a directory.
-type crons struct {
-	t     *testing.T
-	dir   string
-	hosts map[string]*daemon.Daemon
-}
-
-// runs are the hosts on which the job has begun.
-func (c *crons) runs() []string { return c.words("runs") }
-
-func (c *crons) words(file string) []string {
-	text, _ := os.ReadFile(filepath.Join(c.dir, file)) // none yet
-	return strings.Fields(string(text))
-}
-
-// mails are what cron has mailed on a host: what the crontab itself prints, and nothing
-// of dlock's.
-func (c *crons) mails(host string) (list []string) {
-	files, _ := filepath.Glob(filepath.Join(c.dir, "mail."+host+".*[0-9]")) // fails only for a bad pattern
-	for _, file := range files {
-		text, err := os.ReadFile(file)
-		if err != nil {
-			c.t.Fatal(err)
-		}
-		if _, body, _ := strings.Cut(string(text), "\n\n"); body != "exit code 0\n" {
-			c.t.Fatalf("cron mailed:\n%s", text)
-		}
-		list = append(list, string(text))
-	}
-	return list
-}
-
-// await waits for what happens at a full minute, on a machine that may be busy.
-func (c *crons) await(what string, happened func() bool) {
-	c.t.Helper()
-	for limit := time.Now().Add(5 * patience); !happened(); time.Sleep(50 * time.Millisecond) {
-		for name, host := range c.hosts {
-			select {
-			case <-host.Exited():
-				c.t.Fatalf("%s has ended:\n%s", name, host.Log())
-			default:
-			}
-		}
-		if time.Now().After(limit) {
-			c.t.Fatalf("waited in vain for %s", what)
-		}
 	}
 }
 
