@@ -15,7 +15,7 @@ import (
 
 // flagGroups sorts the flags in help texts, the common ones first. The help leaves out a flag that is not listed.
 var flagGroups = []struct{ title, flags string }{
-	{"Flags", "pid force yes check watch interval older-than dry-run strict workload duration clients hold json format output html"},
+	{"Flags", "pid force yes check notify watch interval older-than dry-run strict workload duration clients hold json format output html"},
 	{"Waiting", "no-wait nonblock wait max-waiters busy-exit-code conflict-exit-code"},
 	{"Periodic jobs", "cron max-late time-zone retry-failed once-per skipped-exit-code"},
 	{"The job", "max-run grace reason report command close no-fork"},

@@ -33,7 +33,8 @@ func TestReferenceIsComplete(t *testing.T) {
 		want("variable", name, page)
 	}
 	page += readText(t, "docs/monitoring.md") // the reference links to its tables
-	printed := []string{"cmd", "bench", "cmd/internal/show", "cmd/internal/job/session", "backend/check.go"}
+	printed, _ := fs.Glob(os.DirFS(top), "cmd/*.go")
+	printed = append(printed, "bench", "cmd/internal/show", "cmd/internal/job", "cmd/internal/ui", "backend/check.go")
 	for name := range inSource(t, `json:"(\w+)`, printed...) {
 		want("JSON field", name, page)
 	}
