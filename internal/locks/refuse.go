@@ -23,12 +23,11 @@ func (a *Attempt) Refuse(ctx context.Context, cause error) (schedule.Refusal, er
 
 // Yield is schedule.Job.Yield for the error of Take. It returns the zero value unless a job with --cron was superseded.
 func (a *Attempt) Yield(ctx context.Context, cause error) (schedule.Refusal, error) {
-	newer, ok := errors.AsType[*acquire.ReplacedError](cause)
-	if !ok || !a.plan.Schedule.Period.IsCron() {
+	_, replaced := errors.AsType[*acquire.ReplacedError](cause)
+	if !replaced || !a.plan.Schedule.Period.IsCron() {
 		return schedule.Refusal{}, nil
 	}
-	otherProgram := newer.By.Command != "" && newer.By.Command != a.plan.Requests[0].Owner.Command
-	return a.jobs[0].Yield(ctx, !otherProgram && !newer.By.Replaces)
+	return a.jobs[0].Yield(ctx)
 }
 
 // busyOf returns the holders because of which a run has given up, or nil after any other error.

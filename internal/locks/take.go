@@ -53,6 +53,7 @@ func (s *Service) Ask(p Plan) (*Attempt, error) {
 		a.jobs = append(a.jobs, job)
 		p.Schedule = schedule.Options{} // the period belongs to the first lock
 	}
+	p.Waiting.Occasion = a.jobs[0].Occasion()
 	a.waiting = acquire.Ask(s.b, p.Requests, p.Waiting)
 	return a, nil
 }

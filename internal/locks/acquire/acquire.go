@@ -14,6 +14,7 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/internal/held"
+	"github.com/dlock/dlock/internal/locks/schedule"
 )
 
 const (
@@ -31,6 +32,8 @@ type Options struct {
 	CheckParent bool          // refuse to wait for a dlock that has started this process
 	Subshell    bool          // of a script, whose other subshells may wait for the lock too
 	Progress    func(name string) Progress
+
+	Occasion schedule.Occasion // tells the runs that this one supersedes whether it does their work
 
 	OnBusy  func()             // called before a wait begins
 	OnToken func(token string) // called with each token before anybody else can see it
@@ -54,6 +57,7 @@ func Ask(b backend.Backend, reqs []backend.Request, o Options) *Attempt {
 		w := &waiter{b: b, req: req, index: i, o: o, say: o.ProgressOf(req.Name), asked: asked}
 		if req.Owner.Ordered {
 			w.order = newOrder(b, req)
+			w.order.turn.Occasion = o.Occasion
 		}
 		a.waiters = append(a.waiters, w)
 	}

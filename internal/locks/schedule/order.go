@@ -19,6 +19,25 @@ type turn struct {
 	Asked int64  `json:"asked"` // Unix time in milliseconds on the clock of the service. It grows with each run
 }
 
+// Occasion is the same for all starts with --cron that belong to one scheduled time. It is empty for other runs.
+type Occasion string
+
+// Occasion returns that of this start.
+func (j *Job) Occasion() Occasion {
+	if j == nil || j.request.Cron == "" {
+		return ""
+	}
+	return Occasion(fmt.Sprint(expressionID(j.request.Cron), j.request.From.Unix()))
+}
+
+// of returns what a run stores beside its turn. It matches no other turn, since earlier releases replace only that.
+func (o Occasion) of(t turn) uint16 {
+	if o == "" {
+		return 0
+	}
+	return max(1, fingerprint([]string{string(o), fmt.Sprint(t.ID, t.Asked)}))
+}
+
 // ErrOutdated means that another run has asked later.
 var ErrOutdated = errors.New("a newer run has asked for the lock")
 
@@ -27,6 +46,9 @@ const clockStep = time.Second
 
 // Turn is the place of one run in that order. Several goroutines may use it at once.
 type Turn struct {
+	// Occasion may be set before Take.
+	Occasion Occasion
+
 	place place
 	asked boottime.Instant
 	taken atomic.Pointer[turn] // nil until the service has stored it
@@ -84,6 +106,7 @@ func (t *Turn) Take(ctx context.Context) error {
 			}
 			changed := rec.Newest != own || !t.Taken() // a write without an answer may have reached only some servers
 			rec.Newest, t.tried = own, own
+			rec.NewestFor = t.Occasion.of(own)
 			return changed, nil
 		})
 		if err == nil {

@@ -18,10 +18,11 @@ type record struct {
 	Starts  []start `json:"starts"`          // the newest first
 	Steps   []step  `json:"steps,omitempty"` // likewise
 
-	Unlisted unlisted `json:"unlisted,omitzero"` // the steps for which Steps had no room
-	Newest   turn     `json:"newest,omitzero"`   // the last run with --replace or --supersede
-	Awaited  awaited  `json:"awaited,omitzero"`
-	Former   []uint16 `json:"former,omitempty"` // the expressionID of each earlier expression, the newest first
+	Unlisted  unlisted `json:"unlisted,omitzero"`    // the steps for which Steps had no room
+	Newest    turn     `json:"newest,omitzero"`      // the last run with --replace or --supersede
+	NewestFor uint16   `json:"newest_for,omitempty"` // see Occasion.of
+	Awaited   awaited  `json:"awaited,omitzero"`
+	Former    []uint16 `json:"former,omitempty"` // the expressionID of each earlier expression, the newest first
 
 	Alarms json.RawMessage `json:"alarms,omitempty"` // only of an AlarmLock
 
@@ -124,10 +125,11 @@ func (r record) encode() ([]byte, error) {
 	return stored.Marshal(r, r.unknown)
 }
 
-// dropEvidence removes the fields outside the notes that only serve warnings. They must never take the room of a start or a
+// dropEvidence removes the fields outside the notes that only decide what dlock reports. They must never take the room of a start or a
 // step, and earlier releases cannot trim them.
 func (r *record) dropEvidence() {
 	r.Former = nil
+	r.NewestFor = 0
 	for i := range r.Starts {
 		r.Starts[i].Failed = failures{}
 	}

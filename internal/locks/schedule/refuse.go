@@ -77,15 +77,14 @@ func (r request) hasRun(starts []start) bool {
 }
 
 // Yield says whether a start with --cron counts as skipped after a newer run with --supersede has made it give up. It does if
-// its time has a run, or if the newer run is of the same job and belongs to the same time.
-func (j *Job) Yield(ctx context.Context, toSameJob bool) (refusal Refusal, err error) {
+// its time has a run, or if the newer run has the same Occasion.
+func (j *Job) Yield(ctx context.Context) (refusal Refusal, err error) {
 	err = j.update(ctx, j.limit, func(rec *record, r request) error {
 		usedBy, err := r.runOfPeriod(rec.Starts)
 		if usedBy != nil {
 			refusal.Started = rec.skip(r, *usedBy)
 		}
-		sameTime := r.contains(r.hostTime(millis(rec.Newest.Asked).time()))
-		refusal.Yielded = usedBy != nil || (toSameJob && sameTime)
+		refusal.Yielded = usedBy != nil || rec.NewestFor == j.Occasion().of(rec.Newest)
 		return err
 	})
 	return refusal, err
