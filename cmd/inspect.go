@@ -26,9 +26,9 @@ import (
 type inspectOptions struct {
 	names    []string
 	path     string
-	quiet    bool // print nothing and answer by exit code
-	health   bool // --check
-	notify   string
+	quiet    bool     // print nothing and answer by exit code
+	health   bool     // --check
+	notify   []string // at most one command
 	json     bool
 	format   string
 	watch    bool
@@ -102,7 +102,7 @@ func newInspectCmd(a *app, runF func(*inspectOptions) error) *cobra.Command {
 			if runF != nil {
 				return runF(o)
 			}
-			if o.notify != "" {
+			if len(o.notify) > 0 {
 				return a.notify(o)
 			}
 			return a.inspect(o)
@@ -112,7 +112,7 @@ func newInspectCmd(a *app, runF func(*inspectOptions) error) *cobra.Command {
 	flags := c.Flags()
 	flags.StringVar(&o.path, "path", "", "show the lock of flock(1) on `FILE`, instead of named locks")
 	flags.BoolVar(&o.health, "check", false, "print only failed or missed periodic jobs and problems, and exit with 1 if there are any")
-	flags.StringVar(&o.notify, "notify", "", "with --check: pipe what is new to the shell command `COMMAND`, once for all hosts")
+	flags.StringArrayVar(&o.notify, "notify", nil, "with --check: pipe what is new to the shell command `COMMAND`, once for all hosts")
 	flags.BoolVar(&o.json, "json", false, "print JSON")
 	flags.StringVar(&o.format, "format", formatText, "`FORMAT`: text, json or prometheus")
 	flags.BoolVar(&o.watch, "watch", false, "refresh until q or Ctrl-C")
@@ -140,8 +140,10 @@ func (o *inspectOptions) check(flags flagSet) error {
 		return usageError("--path cannot be combined with a lock name, --backend, --backend-file or --namespace")
 	case flags.Changed("notify") && !o.health:
 		return &exitError{code: exitUsage, msg: "--notify needs --check", hint: notifyUsage}
-	case flags.Changed("notify") && strings.TrimSpace(o.notify) == "":
+	case flags.Changed("notify") && strings.TrimSpace(o.notify[0]) == "":
 		return &exitError{code: exitUsage, msg: "--notify is empty, so no alarm would reach anybody", hint: notifyUsage}
+	case len(o.notify) > 1:
+		return &exitError{code: exitUsage, msg: "--notify is given twice", hint: "give each receiver its own line in the crontab"}
 	case o.health && (o.watch || otherOutput || o.path != ""):
 		return usageError("--check cannot be combined with --watch, --json, --format, --output or --path")
 	case o.quiet && !o.health && allLocks:

@@ -30,11 +30,11 @@ type notifier struct {
 }
 
 func (a *app) notify(o *inspectOptions) error {
-	service, t, err := a.service()
+	service, _, err := a.service()
 	if _, signalled := errors.AsType[*interrupt.SignalError](err); signalled {
 		return err
 	}
-	n := notifier{app: a, opts: o, jobs: service, unusable: err, namespace: t.Namespace}
+	n := notifier{app: a, opts: o, jobs: service, unusable: err, namespace: lookup(a.settings.flags, "namespace").value}
 	self := owner.Self(backend.Run, nil, "")
 	check := alarm.Check{
 		Service: n.serviceName(), Host: alarm.Host{Name: self.Host, PIDNS: self.PIDNS},
@@ -57,12 +57,12 @@ func (a *app) notify(o *inspectOptions) error {
 // store returns the memory of this command and these lock names.
 func (n notifier) store(service *locks.Service, place ...string) alarm.Store {
 	names := slices.Sorted(slices.Values(n.opts.names))
-	return service.AlarmStore(slices.Concat([]string{n.opts.notify}, names, []string{""}, place)...)
+	return service.AlarmStore(slices.Concat(n.opts.notify, names, []string{""}, place)...)
 }
 
 // localStores returns alarm.Check.Local. Unusable settings name no service, so their alarm has a memory apart.
 func (n notifier) localStores(files *locks.Service) []alarm.Store {
-	ofSettings := n.store(files, lookup(n.settings.flags, "backend-file").value)
+	ofSettings := n.store(files, lookup(n.settings.flags, "backend-file").value, n.namespace)
 	if n.jobs == nil {
 		return []alarm.Store{ofSettings}
 	}
@@ -70,13 +70,14 @@ func (n notifier) localStores(files *locks.Service) []alarm.Store {
 }
 
 func (n notifier) serviceName() string {
-	switch {
-	case n.jobs == nil:
-		return "no usable lock service"
-	case n.namespace != "":
-		return n.jobs.Limits().Address + ", namespace " + n.namespace
+	name := "no usable lock service"
+	if n.jobs != nil {
+		name = n.jobs.Limits().Address
 	}
-	return n.jobs.Limits().Address
+	if n.namespace != "" {
+		name += ", namespace " + n.namespace
+	}
+	return name
 }
 
 // check is alarm.Check.Look.
@@ -111,7 +112,7 @@ func (n notifier) deliver(ctx context.Context, message string) error {
 	message = secret.Hide(message, n.ui.Args...)
 	relaxed := syscall.Umask(relaxUmask())
 	defer syscall.Umask(relaxed)
-	command := alarm.Command{Text: n.opts.notify, Limit: alarm.DeliveryLimit, Stdout: n.stdout, Stderr: n.ui.Out}
+	command := alarm.Command{Text: n.opts.notify[0], Limit: alarm.DeliveryLimit, Stdout: n.stdout, Stderr: n.ui.Out}
 	err := command.Deliver(ctx, message)
 	if err == nil {
 		return nil

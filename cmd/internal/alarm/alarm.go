@@ -56,6 +56,7 @@ func (c Check) Run(ctx context.Context) error {
 	}
 	if l := local[0]; l != nil {
 		n, next := c.compare(seen, l, l.memory)
+		next.Ahead = next.Ahead || len(n.ended) > 0 || n.restGrown < 0
 		if err := c.tell(ctx, seen, n, l, next, local[1:]); !errors.Is(err, errUnwritable) {
 			return err
 		}
@@ -75,6 +76,7 @@ func (c Check) tellShared(ctx context.Context, seen status.Checked, shared *ledg
 	old := shared.memory
 	if l := local[0]; l != nil {
 		old = old.awaiting(slices.DeleteFunc(slices.Clone(l.memory.Open), entry.isOutage))
+		old.Marked = old.Marked || l.memory.Ahead
 	}
 	n, next := c.compare(seen, shared, old)
 	n.greeting = next.greet(shared.now)

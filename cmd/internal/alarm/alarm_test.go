@@ -42,11 +42,18 @@ func TestThousandJobs(t *testing.T) {
 			}
 			contains(t, change(1000, 1, "1 new alarm, 1000 alarms still open"), ")\n"+name(1000)+": failed")
 			contains(t, change(0, 0, "1 recovered, 1000 alarms still open"), ")\n"+name(0)+": recovered")
-			change(900, 0, "1 unnamed alarm ended, 999 alarms still open")
+			change(900, 0, "1 unnamed alarm ended, findings have changed, 999 alarms still open")
 
 			f.suspended = true
 			f.pass(2*pause, nil)
 			contains(t, f.want("1 new alarm, 999 alarms still open"), ")\nstuck: problem")
+
+			for i := 1; i < 500; i++ {
+				f.runWith(name(i), rarely, 0)
+			}
+			f.runWith("vital", rarely, 1)
+			f.round()
+			contains(t, f.inbox[0], ")\nvital: failed", name(1)+": recovered")
 		})
 	}
 }
@@ -94,6 +101,19 @@ func TestWithoutSharedMemory(t *testing.T) {
 		f.local[0].readOnly = true
 		f.pass(4*pause, nil)
 		f.want(times(2+4, "1 new alarm")...)
+	})
+}
+
+func TestFailureAfterALocalRecovery(t *testing.T) {
+	simulate(t, func(f *fleet) {
+		f.dead = [3]bool{true, true}
+		for i, exitCode := range []int{1, 1, 0, 1} {
+			f.shared.refusesLock = i == 1 || i == 2
+			f.jobs.record("job").Text = nil
+			f.runWith("job", rarely, exitCode)
+			f.pass(time.Hour, nil)
+		}
+		f.want("1 new alarm", "1 new alarm", "1 recovered", reminder)
 	})
 }
 

@@ -159,14 +159,15 @@ func (f *fleet) must(err error) {
 
 // fakeStore has no lock, since the checks of a fleet run one after the other.
 type fakeStore struct {
-	fleet    *fleet
-	text     json.RawMessage
-	expires  time.Time
-	readOnly bool
+	fleet       *fleet
+	text        json.RawMessage
+	expires     time.Time
+	readOnly    bool
+	refusesLock bool
 }
 
 func (s *fakeStore) Lock(context.Context) (func(), error) {
-	if s == &s.fleet.shared && s.fleet.down {
+	if s.refusesLock || (s == &s.fleet.shared && s.fleet.down) {
 		return nil, backend.ErrUnavailable
 	}
 	return func() {}, nil

@@ -45,7 +45,8 @@ func open(ctx context.Context, store Store) (*ledger, error) {
 
 func hasAlarms(ctx context.Context, store Store) bool {
 	stored, err := store.Load(ctx)
-	return err == nil && len(decode(stored.Text, 0).Open) > 0
+	m := decode(stored.Text, 0)
+	return err == nil && (len(m.Open) > 0 || m.Ahead)
 }
 
 // store reports false if another check has written meanwhile.

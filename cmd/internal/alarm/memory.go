@@ -20,6 +20,7 @@ type memory struct {
 	Greeted  seconds `json:"greeted,omitempty"` // renewed now and then, so that the record does not expire
 	Reminded seconds `json:"reminded,omitempty"`
 	Marked   bool    `json:"marked,omitempty"` // a delivery has begun, and its outcome is unknown
+	Ahead    bool    `json:"ahead,omitempty"`  // of a local memory: it has ended an alarm that the shared one may still have
 	Open     []entry `json:"open,omitempty"`
 	Rest     rest    `json:"rest,omitzero"`
 
@@ -175,6 +176,7 @@ func (m memory) marked(next memory) memory {
 		undelivered[i].Since = 0
 	}
 	m.Marked = true
+	m.Ahead = m.Ahead || next.Ahead
 	return m.awaiting(undelivered)
 }
 
@@ -182,5 +184,6 @@ func (m memory) marked(next memory) memory {
 func (m memory) onlyOutage() memory {
 	m.Open = slices.DeleteFunc(slices.Clone(m.Open), func(e entry) bool { return !e.isOutage() })
 	m.Rest = rest{}
+	m.Ahead = false
 	return m
 }

@@ -24,11 +24,10 @@ func (c Check) message(n news, jobs map[string]int) string {
 		m.line("This is the first check that this lock service remembers for this receiver. From now on, only news will come.")
 	}
 	m.faults(n.alarms)
-	if n.restGrown >= 0 {
-		m.faults(n.changed)
-	} else { // probably none of them is new
-		n.open = slices.Concat(n.changed, n.open)
-	}
+	changed := newestFirst(n.changed)
+	ahead := min(len(changed), mostLocks-min(len(n.ended), mostLocks/2)) // they share the room with the recoveries
+	m.faults(changed[:ahead])
+	n.open = slices.Concat(changed[ahead:], n.open)
 	for _, e := range n.ended {
 		m.add(status.Finding{Lock: e.Lock, Text: e.describe()})
 	}
@@ -69,7 +68,7 @@ func (n news) counts(jobs map[string]int) string {
 	add(well, fmt.Sprint(well, " recovered"))
 	add(len(n.ended)-well, fmt.Sprint(len(n.ended)-well, " no longer watched"))
 	add(-n.restGrown, plural(-n.restGrown, "unnamed alarm")+" ended")
-	if len(parts) == 0 && len(n.changed) > 0 {
+	if added == 0 && len(n.changed) > 0 {
 		parts = append(parts, "findings have changed")
 	} else if len(parts) == 0 {
 		parts = append(parts, "reminder")
@@ -133,10 +132,12 @@ func (m *draft) add(f status.Finding) {
 	m.line(f.Line())
 }
 
-// faults adds the newest first.
+func newestFirst(list []fault) []fault {
+	return slices.SortedStableFunc(slices.Values(list), func(a, b fault) int { return cmp.Compare(a.findings[0].Ago, b.findings[0].Ago) })
+}
+
 func (m *draft) faults(list []fault) {
-	byAge := func(a, b fault) int { return cmp.Compare(a.findings[0].Ago, b.findings[0].Ago) }
-	for _, f := range slices.SortedStableFunc(slices.Values(list), byAge) {
+	for _, f := range newestFirst(list) {
 		for i, finding := range f.findings {
 			if i == mostLines {
 				m.add(status.Finding{Lock: f.Lock, Text: "and " + plural(len(f.findings)-i, "more finding")})
