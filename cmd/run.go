@@ -69,6 +69,9 @@ func (a *app) run(o *runOptions, summary *runSummary) error {
 	j := newJob(a, &o.jobOptions, runner.Subscribe())
 	defer j.guard.Close()
 	line := mistakes.Run{Name: o.name, Named: o.named, AfterDash: o.afterDash, Command: o.command}
+	if o.oncePer.set() {
+		line.Forget = a.settings.next("forget", o.name)
+	}
 	path, err := o.findCommand()
 	if err != nil {
 		return a.unfound(o, line, err)

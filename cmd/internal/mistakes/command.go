@@ -26,6 +26,7 @@ type Run struct {
 	Named     bool // "--" shows that Name is not the command
 	AfterDash bool // Name follows "--", where the command is expected
 	Command   []string
+	Forget    string // the command that removes the job, if it is periodic
 }
 
 // WarnMissingName warns of "dlock run -- nice ./job", which runs ./job under the lock "nice".
@@ -35,7 +36,11 @@ func (r Run) WarnMissingName(u *ui.Printer) {
 	}
 	if IsProgram(r.Name) {
 		u.Warn(r.Name, "%q is a program, but was taken as the lock name, and the command is %q", r.Name, r.Command[0])
-		u.FollowUp("write the lock name before the --: dlock run NAME -- COMMAND")
+		hint := "write the lock name before the --: dlock run NAME -- COMMAND"
+		if r.Forget != "" { // the command runs, so its start must be stored
+			hint += ". Then remove this job: " + r.Forget
+		}
+		u.FollowUp(hint)
 	}
 }
 
@@ -47,6 +52,8 @@ func (r Run) NotFound(start *runner.StartError) *Error {
 		useShell = "to run a shell command, use -c: dlock run NAME -c 'SHELL COMMAND'"
 	)
 	e, command := &Error{Code: start.Code, Msg: start.Error(), Hint: StartHint(start)}, r.Command[0]
+	_, nameIsUnit := joinDuration("2", r.Name) // as in "--max-run 2 hours", of which WarnMisread has warned
+	e.NameInDoubt = nameIsUnit && !r.Named
 	variable, _, assigns := strings.Cut(command, "=")
 	switch nameIsProgram := !r.Named && IsProgram(r.Name); {
 	case !r.Named && services.Find(r.Name) != nil:
