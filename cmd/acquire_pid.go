@@ -41,8 +41,15 @@ func (a *app) acquireFor(o *acquireOptions) error {
 
 func (a *app) startKeeper(o *acquireOptions, task background.Task, signals *runner.Signals) error {
 	if o.reentrant {
+		member, namesPool := o.jobMember(a.settings)
+		if namesPool {
+			o.name = member.Name
+		}
 		if reused, err := a.reuseFor(o, task, signals); reused || err != nil {
 			return err
+		}
+		if namesPool {
+			return &exitError{code: exitLost, lock: o.name, msg: "this job does not hold its member of the pool: it was lost, or this step has another lock service"}
 		}
 	}
 	a.warnInteractive(o.name, task.Process)

@@ -38,10 +38,16 @@ func (s settings) sameNamespace(l cijob.Lock) bool {
 	return namespace.by == notGiven || namespace.value == l.Namespace
 }
 
+// jobMember returns the member of the job, if a command with --reentrant names its pool.
+func (o *jobOptions) jobMember(s settings) (cijob.Lock, bool) {
+	l, found := cijob.ByPool(o.name)
+	return l, found && o.reentrant && s.sameNamespace(l)
+}
+
 // useJobMember makes a reentrant run that names the pool of its job a step under the job's member. Such a run never takes
 // another member, since the earlier steps have worked with this one.
 func (o *runOptions) useJobMember(s settings) {
-	if l, found := cijob.ByPool(o.name); found && o.reentrant && s.sameNamespace(l) {
+	if l, found := o.jobMember(s); found {
 		o.token.value = l.Token
 	}
 	o.name = jobLockName(o.name, o.token.value)

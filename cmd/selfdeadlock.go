@@ -2,7 +2,6 @@ package cmd
 
 import (
 	"fmt"
-	"os"
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/cmd/internal/ui"
@@ -11,7 +10,7 @@ import (
 )
 
 // ownPID is the remedy for subshells, which all have the $$ of their script.
-const ownPID = "their own PID (pid=$BASHPID, then --pid $pid)"
+const ownPID = "their own PID (in bash: pid=$BASHPID, then --pid $pid)"
 
 // selfDeadlock returns the error for a lock that a parent of this process already holds.
 func (s settings) selfDeadlock(req backend.Request, h backend.Holder) error {
@@ -29,7 +28,7 @@ func (s settings) selfDeadlock(req backend.Request, h backend.Holder) error {
 }
 
 // selfDeadlockHint names the remedy. Users of --reentrant do not exclude each other, and a parallel worker looks like a nested
-// call. So the hint has a remedy for each, unless this process is the whole command of the holder.
+// call. So the hint has a remedy for each.
 func (s settings) selfDeadlockHint(req backend.Request, h backend.Holder) string {
 	const nested = "Only for a nested call, add --reentrant: its users do not exclude each other"
 	switch {
@@ -41,8 +40,9 @@ func (s settings) selfDeadlockHint(req backend.Request, h backend.Holder) string
 		return fmt.Sprintf("take the outer lock as %v, or use another lock name", req.Mode)
 	case h.Owner.Watched && owner.SameProcess(h.Owner, req.Owner):
 		return "parallel workers need " + ownPID + ", or " + s.next("run", req.Name) + " -- COMMAND. " + nested
-	case !h.Owner.Watched && h.Owner.PID == os.Getppid():
-		return "to use the same lock, add --reentrant"
+	case h.Owner.Watched: // a sibling may have taken it with $$, and may release it at any time
+		return "give all parallel workers " + s.next("run", req.Name) + " -- COMMAND, and none --pid $$. " +
+			"If the script holds this lock until they end, give them another name. " + nested
 	}
 	return "parallel workers need a second lock, as in " + s.next("run", req.Name+"-workers") + " -- COMMAND. " + nested
 }

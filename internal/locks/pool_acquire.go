@@ -2,6 +2,7 @@ package locks
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"github.com/dlock/dlock/backend"
@@ -54,9 +55,15 @@ func (a *Attempt) ownMembers(holders []backend.Holder) []backend.Holder {
 
 // reuseMember keeps the member of an outer dlock acquire --pool. It returns no lock if there is none.
 func (a *Attempt) reuseMember(ctx context.Context) ([]Lock, error) {
-	h, found := enclosing(a.ownMembers(a.viewPool(ctx, 0).holders))
+	own := a.ownMembers(a.viewPool(ctx, 0).holders)
+	h, found := enclosing(own)
 	if !found {
 		return nil, nil
+	}
+	for _, other := range own { // parallel workers would all get the first
+		if other.Token != h.Token && owner.SameProcess(other.Owner, h.Owner) {
+			return nil, fmt.Errorf("%w: this script holds several members of the pool; name one with dlock run --token TOKEN MEMBER", backend.ErrInvalid)
+		}
 	}
 	step := *a
 	step.plan.Requests = []backend.Request{a.memberRequest(h.Member)}
