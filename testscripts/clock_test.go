@@ -48,6 +48,7 @@ var wallClockFiles = map[string]string{
 	"../internal/locks/schedule/order.go":             "the order of runs with --replace",
 	"../internal/locks/schedule/notes.go":             "the history of periodic jobs",
 	"../internal/locks/schedule/window.go":            "calendar periods",
+	"../cmd/internal/alarm/ledger.go":                 "the times of alarms and reminders",
 	"../cmd/internal/show/status/prometheus.go":       "times to show",
 	"../internal/locks/acquire/unordered.go":          "which run with --replace is newer, on a service without a queue",
 }
