@@ -30,7 +30,7 @@ func (r *Record) Call(now Time) (notify []string) {
 		if w.late(now) {
 			continue
 		}
-		if !r.admits(now, i, w.Mode) {
+		if !r.admits(now, i, w.Mode) || r.mustFollow(now, i, w.Owner) {
 			break
 		}
 		if w.Called == 0 {

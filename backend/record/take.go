@@ -45,7 +45,9 @@ func (r *Record) Take(now Time, c Claim) (Holder, error) {
 	if ahead < 0 {
 		ahead = len(r.Queue)
 	}
-	if c.Behind || !r.admits(now, ahead, c.Mode) {
+	waits := c.QueueTTL > 0 || ahead < len(r.Queue)
+	tooEarly := waits && r.mustFollow(now, ahead, c.Owner)
+	if c.Behind || tooEarly || !r.admits(now, ahead, c.Mode) {
 		busy := &backend.BusyError{Holders: r.live(now), Ahead: ahead}
 		if i := r.position(c.Token); i >= 0 {
 			r.Queue[i].Called = 0 // another one was quicker, so this one waits for the next call
@@ -131,6 +133,12 @@ func (r *Record) admits(now Time, ahead int, mode backend.Mode) bool {
 	default:
 		return inside == 0
 	}
+}
+
+// mustFollow reports whether a waiter of a pool must let one of the first waiters go first, even if there are slots for
+// both. The fencing tokens of their slots decide which of them gets the next member.
+func (r *Record) mustFollow(now Time, ahead int, who backend.Owner) bool {
+	return who.Pool != "" && slices.ContainsFunc(r.Queue[:ahead], func(w Waiter) bool { return !w.late(now) })
 }
 
 // wait adds c to the end of the queue, or lets it stay in the queue for longer.
