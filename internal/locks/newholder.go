@@ -18,6 +18,9 @@ const (
 	newHolderWait = 4 * time.Second
 )
 
+// errHasRun cancels that wait. It must not wrap a *backend.BusyError, which a service would take for its own answer.
+var errHasRun = errors.New("another start runs the job")
+
 // isNew reports whether a process has just taken the lock. On some services, it looks foreign until it has described itself.
 func isNew(h backend.Holder) bool { return h.Owner.Kind != backend.Detached && h.Held < newHolder }
 
@@ -37,6 +40,9 @@ func (a *Attempt) awaitNewHolder(ctx context.Context, refusal error) ([]Lock, er
 	if busy == nil || (len(busy.Holders) > 0 && !slices.ContainsFunc(busy.Holders, worthWaiting)) {
 		return nil, refusal
 	}
+	if queues && a.jobs[0].HasRun(ctx) {
+		return nil, refusal
+	}
 	var watcher sync.WaitGroup
 	defer watcher.Wait()
 	ctx, stop := context.WithCancelCause(ctx)
@@ -44,21 +50,23 @@ func (a *Attempt) awaitNewHolder(ctx context.Context, refusal error) ([]Lock, er
 	job := *a.jobs[0] // a grant changes the original
 	watcher.Go(func() {
 		if job.AwaitRun(ctx, newHolderWait) {
-			stop(refusal)
+			stop(errHasRun)
 		}
 	})
-	latest := refusal
 	if queues {
 		locks, err := a.waitingBriefly().takeOnce(ctx)
+		if errors.Is(err, errHasRun) {
+			return nil, refusal
+		}
 		if busyOf(err) == nil {
 			return locks, err
 		}
 		if failed, ok := errors.AsType[*acquire.LockError](err); ok && a.plan.Requests[0].NoWait {
-			latest = &acquire.LockError{Request: failed.Request, Err: busyOf(err)} // another lock may be busy by now
+			refusal = &acquire.LockError{Request: failed.Request, Err: busyOf(err)} // another lock may be busy by now
 		}
 	}
 	watcher.Wait()
-	return nil, latest
+	return nil, refusal
 }
 
 // waitingBriefly returns the attempt with a plain wait of newHolderWait.

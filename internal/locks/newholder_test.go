@@ -1,6 +1,7 @@
 package locks
 
 import (
+	"context"
 	"testing"
 	"time"
 
@@ -78,4 +79,45 @@ func TestStartMeetsANewHolder(t *testing.T) {
 			Undo(append(taken, holder))
 		})
 	}
+}
+
+// slowQueue answers no request that would wait, and notes why each has ended.
+type slowQueue struct {
+	fullBackend
+	causes []error
+}
+
+func (q *slowQueue) Acquire(ctx context.Context, req backend.Request) (backend.Hold, error) {
+	if req.NoWait {
+		return q.fullBackend.Acquire(ctx, req)
+	}
+	<-ctx.Done()
+	q.causes = append(q.causes, context.Cause(ctx))
+	return nil, context.Cause(ctx)
+}
+
+// A service would take a cause that says "busy" for an answer, and wait in a queue that it has never joined.
+func TestRunOfAnotherHostCancelsTheWait(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		queue := &slowQueue{fullBackend: new(memorytest.Server).Open("").(fullBackend)}
+		service := Open(queue)
+		defer service.Close()
+		cron, err := schedule.Cron("@daily", time.UTC, time.Minute)
+		check(t, err)
+		plan := Plan{Requests: []backend.Request{request(1, backend.Run)}, Schedule: schedule.Options{Period: cron}}
+		plan.Requests[0].NoWait = true
+		holder, err := takeFirst(t.Context(), service, plan)
+		check(t, err)
+		defer Undo([]Lock{holder})
+		_, err = holder.Schedule.Claim(t.Context(), nil)
+		check(t, err)
+		for range 2 { // the second start finds the run at once, and does not queue
+			if _, err := takeFirst(t.Context(), service, plan); busyOf(err) == nil {
+				t.Errorf("the lock is not busy: %v", err)
+			}
+		}
+		if len(queue.causes) != 1 || busyOf(queue.causes[0]) != nil {
+			t.Errorf("the waits ended with %v", queue.causes)
+		}
+	})
 }

@@ -52,19 +52,26 @@ func (j *Job) Refuse(ctx context.Context, holders []backend.Holder) (refusal Ref
 	return refusal, nil
 }
 
-// AwaitRun reports whether the job's period gets its run within limit. It only reads, and leaves errors to Refuse.
-func (j *Job) AwaitRun(ctx context.Context, limit time.Duration) (found bool) {
+// HasRun reports whether the job's period has its run. It only reads, and leaves errors to Refuse.
+func (j *Job) HasRun(ctx context.Context) (found bool) {
+	_ = j.update(ctx, minorLimit, func(rec *record, r request) error {
+		found = r.hasRun(rec.Starts)
+		return nil
+	})
+	return found
+}
+
+// AwaitRun reports whether HasRun becomes true within limit.
+func (j *Job) AwaitRun(ctx context.Context, limit time.Duration) bool {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	for pauses := backoff.New(50*time.Millisecond, 500*time.Millisecond); ; {
-		_ = j.update(ctx, limit, func(rec *record, r request) error {
-			found = r.hasRun(rec.Starts)
-			return nil
-		})
-		if found || contend.Sleep(ctx, pauses.Next()) != nil {
-			return found
+	pauses := backoff.New(50*time.Millisecond, 500*time.Millisecond)
+	for !j.HasRun(ctx) {
+		if contend.Sleep(ctx, pauses.Next()) != nil {
+			return false
 		}
 	}
+	return true
 }
 
 // hasRun reports whether r has nothing to gain from the lock.
