@@ -21,7 +21,7 @@ type cronZone struct {
 func zoneOfVariable(variable string) cronZone {
 	z := cronZone{source: variable}
 	if name := strings.TrimPrefix(os.Getenv(variable), ":"); name != "" {
-		z.zone, _ = time.LoadLocation(name) // an unknown name is no evidence
+		z.zone, _ = time.LoadLocation(name) // an unknown name causes no warning
 	}
 	return z
 }

@@ -42,7 +42,7 @@ func (t topic) isOutage() bool { return t.Unsteady && t.Lock == "" }
 // entry is an alarm whose end has not been delivered.
 type entry struct {
 	topic
-	Kinds status.Kind `json:"k,omitempty"` // those that are no news
+	Kinds status.Kind `json:"k,omitempty"` // the kinds that were delivered
 	Since seconds     `json:"t,omitempty"` // the delivery of the alarm, or 0 if none has succeeded
 	Clear seconds     `json:"c,omitempty"` // if Unsteady: the first check that no longer found it
 

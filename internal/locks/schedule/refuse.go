@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// settled is the age from which a start is no longer taken back because its command cannot be executed.
+	// settled is the time within which a host takes its start back if it cannot execute the command.
 	settled = time.Second
 
 	// A job with short periods warns of its first refused periods, and then once per warningPause.
