@@ -45,3 +45,10 @@ func TestKilledDaemonIsGone(t *testing.T) {
 		t.Errorf("%+v lives", p)
 	}
 }
+
+func TestDaemonIsNotInTheProcessGroupOfTheTest(t *testing.T) {
+	d := daemon.Start(t, filepath.Join(t.TempDir(), "log"), "/bin/sleep", "1000")
+	if group, err := syscall.Getpgid(d.PID()); err != nil || group == syscall.Getpgrp() {
+		t.Errorf("the daemon is in group %d (%v), and the test in %d", group, err, syscall.Getpgrp())
+	}
+}

@@ -10,8 +10,11 @@ import (
 // start starts cmd so that the kernel kills it when this process dies. What counts as
 // its death is that of the thread that has forked; so all are started on one
 // thread, which lasts as long as the process.
+//
+// cmd gets a new process group. When the shell of "make torture &" exits, the group of the tests becomes orphaned, and the
+// kernel would send SIGHUP to a server that is suspended at that moment.
 func start(cmd *exec.Cmd) error {
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 	answer := make(chan error)
 	starter() <- func() { answer <- cmd.Start() }
 	return <-answer
