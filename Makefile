@@ -156,6 +156,8 @@ full:
 
 full-programs:
 	CGO_ENABLED=1 ./tools/compile-tests -tags full -race ./...
+	CGO_ENABLED=1 go build -C testscripts/peers ./...
+	go build -C tools/nfpm -o /dev/null .
 	$(BUILD) -tags full ./testscripts
 
 full-light:
