@@ -38,7 +38,7 @@ func TestPoolOfScriptsAndRuns(t *testing.T) {
 			p := &sharedPool{t: t, dir: dir, url: b.start(t)(dir, 1)}
 			const jobs, members = 12, 3
 			mostWaiters := jobs
-			if b.name == "redlock" { // it has no queue, so only the waiters with a slot have an order
+			if b.name == "redlock" || (b.name == "file" && portable) { // these have no queue, so only the waiters with a slot have an order
 				mostWaiters = 2
 			}
 			for i := range members {
