@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/internal/limited"
+	"github.com/dlock/dlock/internal/workdir"
 )
 
 // LoginLimit is how long a program that prints credentials may run. The lock must be renewed meanwhile.
@@ -53,6 +54,7 @@ func LoginOutput(ctx context.Context, env []string, program string, args ...stri
 	defer stop(nil)
 	stdout, stderr := helperOutput{stop: stop}, helperOutput{stop: stop}
 	c := exec.CommandContext(ctx, program, args...)
+	c.Dir = workdir.ForProgram()
 	c.Env, c.Stdout, c.Stderr, c.WaitDelay = env, &stdout, &stderr, time.Second // for children that survive
 	if apart.Load() {
 		c.SysProcAttr = &syscall.SysProcAttr{Setsid: true}

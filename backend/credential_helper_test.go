@@ -13,11 +13,30 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/dlock/dlock/internal/limited"
+	"github.com/dlock/dlock/internal/workdir"
 )
 
 func TestLoginOutputIsLimited(t *testing.T) {
 	if _, _, err := LoginOutput(t.Context(), nil, "yes"); !errors.Is(err, limited.ErrTooLarge) {
 		t.Errorf("a helper with endless output: %v", err)
+	}
+}
+
+func TestHelperOfAKeeperRunsInTheFormerDirectory(t *testing.T) {
+	dir := t.TempDir()
+	t.Chdir(dir)
+	if err := errors.Join(os.WriteFile("keys", []byte("new"), 0o600), os.Symlink("/bin/cat", "cat")); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(workdir.Leave())
+	if out, _, err := LoginOutput(t.Context(), nil, "./cat", "keys"); string(out) != "new" {
+		t.Errorf("a relative helper has printed %q: %v", out, err)
+	}
+	if err := os.RemoveAll(dir); err != nil {
+		t.Fatal(err)
+	}
+	if out, _, err := LoginOutput(t.Context(), nil, "echo", "new"); string(out) != "new\n" {
+		t.Errorf("without the directory, a helper has printed %q: %v", out, err)
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/dlock/dlock/backend/record"
 	"github.com/dlock/dlock/internal/httpclient"
 	"github.com/dlock/dlock/internal/limited"
+	"github.com/dlock/dlock/internal/workdir"
 )
 
 // client sends requests to one agent.
@@ -180,11 +181,13 @@ func readFiles(c *api.Config) (err error) {
 	}
 	var o httpclient.Options
 	if c.Scheme == "https" || strings.HasPrefix(c.Address, "https://") {
-		for _, file := range []string{c.TLSConfig.CAFile, c.TLSConfig.CertFile, c.TLSConfig.KeyFile} {
-			if info, err := os.Stat(file); err == nil && info.Size() > limited.ConfigFile {
-				return fmt.Errorf("%s is %w", file, limited.TooLarge(limited.ConfigFile))
+		for _, file := range []*string{&c.TLSConfig.CAFile, &c.TLSConfig.CertFile, &c.TLSConfig.KeyFile} {
+			*file = workdir.Resolve(*file)
+			if info, err := os.Stat(*file); err == nil && info.Size() > limited.ConfigFile {
+				return fmt.Errorf("%s is %w", *file, limited.TooLarge(limited.ConfigFile))
 			}
 		}
+		c.TLSConfig.CAPath = workdir.Resolve(c.TLSConfig.CAPath)
 		o.TLS, err = api.SetupTLSConfig(&c.TLSConfig)
 	}
 	c.HttpClient = &http.Client{Transport: httpclient.NewTransport(o)}

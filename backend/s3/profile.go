@@ -152,7 +152,7 @@ func (f awsFile) forSDK() (path string, done func(), err error) {
 	case len(f.text) == 0:
 		return os.DevNull, func() {}, nil
 	case f.unchanged:
-		return f.path, func() {}, nil
+		return workdir.Resolve(f.path), func() {}, nil
 	}
 	r, w, err := os.Pipe()
 	if err != nil {
@@ -163,7 +163,7 @@ func (f awsFile) forSDK() (path string, done func(), err error) {
 		_, _ = w.Write(f.text) // fails only if the SDK has stopped reading
 	}()
 	path = fmt.Sprint("/dev/fd/", r.Fd())
-	if _, err := os.Stat(workdir.Resolve(path)); err == nil {
+	if _, err := os.Stat(path); err == nil {
 		return path, func() { r.Close() }, nil
 	}
 	r.Close()

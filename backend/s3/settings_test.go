@@ -17,6 +17,7 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/backendtest"
+	"github.com/dlock/dlock/internal/workdir"
 )
 
 // TestMain keeps the settings of this machine away from the tests, and their requests away from Amazon.
@@ -215,5 +216,13 @@ func TestDamagedProfileShowsNoSecret(t *testing.T) {
 		if _, err := readProfile(); strings.Contains(fmt.Sprint(err), "s3cret") {
 			t.Fatalf("%q: %v", file, err)
 		}
+	}
+}
+
+func TestKeeperRereadsARelativeCredentialsFile(t *testing.T) {
+	configure(t, "", string(respell("[default]\n"+mine, "")), "AWS_SHARED_CREDENTIALS_FILE=.aws/credentials")
+	t.Cleanup(workdir.Leave())
+	if p, err := readProfile(); err != nil || p.Credentials.AccessKeyID != "MINE" {
+		t.Errorf("got the key %q: %v", p.Credentials.AccessKeyID, err)
 	}
 }

@@ -12,11 +12,13 @@ import (
 var former atomic.Pointer[string]
 
 // Leave changes to the root directory, so that this process keeps no file system from being unmounted. Call it once.
-func Leave() {
+// Tests call forget when they have finished.
+func Leave() (forget func()) {
 	if dir, err := os.Getwd(); err == nil {
 		former.Store(&dir)
 	}
 	_ = os.Chdir("/")
+	return func() { former.Store(nil) }
 }
 
 // Resolve returns a path to the file that path named before Leave.
@@ -26,4 +28,14 @@ func Resolve(path string) string {
 		return path
 	}
 	return *dir + "/" + path // after a symbolic link, only the kernel can resolve ".."
+}
+
+// ForProgram returns the exec.Cmd.Dir for a program that the settings name. If the former directory is gone, the program
+// still runs, since it may not need that directory.
+func ForProgram() string {
+	dir := Resolve(".")
+	if _, err := os.Stat(dir); err != nil || dir == "." {
+		return ""
+	}
+	return dir
 }

@@ -1,0 +1,22 @@
+package consul
+
+import (
+	"testing"
+
+	"github.com/hashicorp/consul/api"
+
+	"github.com/dlock/dlock/backend/backendtest/daemon"
+	"github.com/dlock/dlock/internal/workdir"
+)
+
+// A new ACL token needs a new client, which reads the certificates again.
+func TestKeeperRereadsRelativeCertificates(t *testing.T) {
+	t.Chdir(t.TempDir())
+	daemon.Certificate(t, "cert.pem", "key.pem")
+	t.Cleanup(workdir.Leave())
+	for _, files := range []api.TLSConfig{{CAFile: "cert.pem"}, {CAPath: "cert.pem"}, {CertFile: "cert.pem", KeyFile: "key.pem"}} {
+		if err := readFiles(&api.Config{Scheme: "https", TLSConfig: files}); err != nil {
+			t.Error(err)
+		}
+	}
+}
