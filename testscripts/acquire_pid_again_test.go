@@ -1,14 +1,17 @@
 package testscripts
 
 import (
+	"context"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/redistest"
 	"github.com/dlock/dlock/backend/backendtest/relay"
 	"github.com/dlock/dlock/backend/backendtest/tairtest"
-	"github.com/dlock/dlock/internal/locks/acquire"
+	"github.com/dlock/dlock/internal/locks/keeper"
 )
 
 // The release of the first call travels slowly, so the second call overtakes it.
@@ -32,15 +35,20 @@ func TestScriptCanBeCalledAgainAtOnce(t *testing.T) {
 func TestNoWaitDoesNotWaitForTheSubshellOfAnEndedScript(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	const script = `(dlock acquire --pid $$ j; touch held; while [ -e held ]; do sleep 0.05; done) >/dev/null 2>&1 &
+	const script = `(dlock acquire --pid $$ j >token; touch held; while [ -e held ]; do sleep 0.05; done) >/dev/null 2>&1 &
 		until [ -e held ]; do sleep 0.05; done`
 	if err := shell(dir, dir, script).Run(); err != nil {
 		t.Fatal(err)
 	}
-	began := time.Now()
-	out, _ := shell(dir, dir, "dlock run -n j -- true").CombinedOutput()
-	if took := time.Since(began); !strings.Contains(string(out), "busy") || took >= acquire.AnswerLimit {
-		t.Errorf("after %v: %q, want a busy lock at once", took, out)
+	// dlock run sends this request too, but gives up too soon to tell a waiting keeper from a slow machine.
+	ctx, cancel := context.WithTimeout(t.Context(), backendtest.Patience)
+	defer cancel()
+	keeper.Finish(ctx, strings.TrimSpace(read(t, filepath.Join(dir, "token"))))
+	if ctx.Err() != nil {
+		t.Error("the keeper delays its answer while the subshell runs")
+	}
+	if out, _ := shell(dir, dir, "dlock run -n j -- true").CombinedOutput(); !strings.Contains(string(out), "busy") {
+		t.Errorf("got %q, want a busy lock", out)
 	}
 	if out, err := shell(dir, dir, "rm held; dlock run -w 1m j -- true").CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)
