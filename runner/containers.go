@@ -56,7 +56,7 @@ func (l *loop) reportClients() {
 	}
 	e := Event{Kind: OnlyClient}
 	for _, p := range l.stop.clients {
-		if l.stop.killing || isExec(proc.Arguments(p.PID)) {
+		if l.stop.killing || l.guardKills() || isExec(proc.Arguments(p.PID)) {
 			e.Processes = append(e.Processes, p)
 		}
 	}

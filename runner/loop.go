@@ -140,7 +140,11 @@ func (l *loop) step() bool {
 	if !l.stop.termAt.IsZero() {
 		l.noteClients()
 	}
-	return l.job.over()
+	over := l.job.over()
+	if over && l.guardKills() { // the guard may have killed during that search
+		l.reportClients()
+	}
+	return over
 }
 
 // sleep waits until something happens.
