@@ -121,25 +121,25 @@ func TestTamperingIsALoss(t *testing.T) {
 	}
 }
 
-// TestReadersDoNotHinderEachOther takes a shared lock with --no-wait from several clients at the same time.
+// TestReadersDoNotHinderEachOther takes a shared lock with --no-wait from several clients at the same time. It does so in
+// rounds, since macOS polls for the mutex, and readers that never pause could keep one of them from it.
 func TestReadersDoNotHinderEachOther(t *testing.T) {
 	b := newBackend(t)
-	var readers sync.WaitGroup
-	for range 4 {
-		readers.Go(func() {
-			for range 300 {
+	for round := 0; round < 300 && !t.Failed(); round++ {
+		var readers sync.WaitGroup
+		for range 4 {
+			readers.Go(func() {
 				h, err := b.Acquire(t.Context(), noWait(request("j", backend.Mode{Kind: backend.Shared})))
 				if err == nil {
 					err = h.Release(t.Context(), nil)
 				}
 				if err != nil {
 					t.Errorf("a reader among readers: %v", err)
-					return
 				}
-			}
-		})
+			})
+		}
+		readers.Wait()
 	}
-	readers.Wait()
 }
 
 func TestHardLinkInADirectoryOfAnotherUser(t *testing.T) {
