@@ -177,9 +177,12 @@ full-long:
 	DLOCK_FULL=1 go test $(FULLFLAGS) -parallel 8 ./testscripts
 
 # Linux runs the code for macOS. GOFLAGS also reaches the dlock that the tests build.
+PORTABLE = DLOCK_INTEGRATION= GOFLAGS='$(GOFLAGS) -tags=portable' go test $(TESTFLAGS) -count=1
+
 full-portable:
 	./tools/compile-tests -tags portable ./...
-	DLOCK_INTEGRATION= GOFLAGS='$(GOFLAGS) -tags=portable' go test $(TESTFLAGS) -count=1 ./...
+	$(PORTABLE) $(LIGHT)
+	$(PORTABLE) -p 1 $(HEAVY)
 
 test-macos:
 	DLOCK_INTEGRATION= go test ./internal/proc ./internal/locks/keeper ./internal/locks/owner ./cmd/internal/job/background
