@@ -238,7 +238,7 @@ func runScripts(t *testing.T, files []string, url place, lease bool) {
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
 			"code": cmdCode, "until": cmdUntil, "json": cmdJSON, "fields": cmdFields,
 			"start": cmdStart, "signal": cmdSignal, "ended": cmdEnded,
-			"queued": cmdQueued, "gone": cmdGone, "crash": cmdCrash,
+			"queued": cmdQueued, "gone": cmdGone, "crash": cmdCrash, "retry-lost": cmdRetryLost,
 		},
 		Condition: func(cond string) (bool, error) {
 			switch cond {
