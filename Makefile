@@ -43,7 +43,7 @@ export GOFLAGS := -trimpath $(GOFLAGS)
 
 .PHONY: build package snapshot release lint vulnerabilities
 .PHONY: check test servers programs kubernetes-programs test-kubernetes test-upgrade test-versions test-systemd test-containers record-release
-.PHONY: full full-programs full-light full-heavy full-race full-race-heavy full-long full-searches full-portable test-macos
+.PHONY: full full-programs full-light full-race full-race-heavy full-long full-searches full-portable test-macos
 .PHONY: torture torture-exclusion torture-survival faults long-run fuzz speed speed-queue speed-inspect speed-outage
 
 build:
@@ -147,12 +147,12 @@ RACE = CGO_ENABLED=1 DLOCK_FULL=1 go test $(FULLFLAGS) -parallel 4 -race -skip '
 # These searches compare with a model, so the race detector would only slow them down.
 SEARCHES = ^(TestExploreAll|TestEveryOrderOf.*|TestYear|TestYearWithCron|TestTheModelFindsWrongScripts)$$
 
-# As in "make test", the heavy packages never run beside the others. A stage that fails does not stop the next one.
+# As in "make test", the heavy packages run one at a time. A stage that fails does not stop the next one.
 full:
 	./tools/install-deps full
 	$(MAKE) -j2 servers programs
 	$(MAKE) kubernetes-programs full-programs
-	$(MAKE) -j1 --keep-going full-light full-heavy full-portable full-searches
+	$(MAKE) -j1 --keep-going full-light full-race-heavy full-long full-portable full-searches
 
 full-programs:
 	CGO_ENABLED=1 ./tools/compile-tests -tags full -race ./...
@@ -162,9 +162,6 @@ full-programs:
 
 full-light:
 	$(MAKE) -j2 --keep-going full-race test-kubernetes
-
-full-heavy:
-	$(MAKE) -j2 --keep-going full-race-heavy full-long
 
 # ZooKeeper's tests start first, since they wait for 10 minutes.
 full-race:
