@@ -1,6 +1,7 @@
 package zookeeper_test
 
 import (
+	"context"
 	"errors"
 	"sync"
 	"testing"
@@ -92,6 +93,24 @@ func cutFollowerOff(t *testing.T, rounds int) {
 		if err := h.Release(t.Context(), nil); !errors.Is(err, backend.ErrLost) {
 			t.Errorf("release of what was lost: %v", err)
 		}
+	}
+	staleHolderIsNotReported(t, direct, dial(t, follower.URL()+"/x"), func() { e.Cut(follower, leader) })
+}
+
+// staleHolderIsNotReported releases a lock that a follower still shows as held. A run that found it busy would be skipped.
+func staleHolderIsNotReported(t *testing.T, leader, follower backend.Backend, cut func()) {
+	h := backendtest.MustAcquire(t, leader, exclusive(time.Minute))
+	for _, name := range []string{"a", "b", "c", "d"} { // the next request shares one of their sessions, so it needs no leader
+		other := exclusive(time.Minute)
+		other.Name = name
+		backendtest.MustAcquire(t, follower, other)
+	}
+	cut()
+	backendtest.MustRelease(t, h)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+	defer cancel()
+	if _, err := follower.Acquire(ctx, backendtest.NoWait(exclusive(time.Minute))); err == nil || errors.As(err, new(*backend.BusyError)) {
+		t.Errorf("got %v, want no answer", err)
 	}
 }
 

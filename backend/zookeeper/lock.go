@@ -61,6 +61,15 @@ func (l lock) list(ctx context.Context) (state, error) {
 	return s, l.b.lacks(err, l.dir, "read its children")
 }
 
+// catchUp waits until the server of this session has all changes that the leader has made so far.
+func (l lock) catchUp(ctx context.Context) error {
+	err := do(ctx, l.s, func(c *zk.Conn) error { _, err := c.Sync(l.dir); return err })
+	if is(err, zk.ErrNoNode) {
+		return nil
+	}
+	return err
+}
+
 // isForeign reports whether another program uses a node, and not for a lock. An ephemeral node cannot have
 // children. A node with data that never had any children may be a container. The server would delete it after its
 // first child has gone, and does not say which nodes are containers.

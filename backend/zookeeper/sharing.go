@@ -6,8 +6,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/go-zookeeper/zk"
-
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/contend"
 )
@@ -134,7 +132,7 @@ func (l lock) removeLeftovers(token string) {
 
 func (l lock) removeOwn(ctx context.Context, token string) error {
 	l.s.awaitRequests() // one that was given up may still create nodes
-	if err := do(ctx, l.s, func(c *zk.Conn) error { _, err := c.Sync(l.dir); return err }); err != nil && !is(err, zk.ErrNoNode) {
+	if err := l.catchUp(ctx); err != nil {
 		return err
 	}
 	now, err := l.list(ctx)

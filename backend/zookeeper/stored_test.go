@@ -63,7 +63,7 @@ func TestStoredData(t *testing.T) {
 		"old-min-hold": oldMinHoldEnds, "listed": finishedRunStaysListed, "old-crash": oldCrashIsNotTracked, "future": futureRunIsRepaired,
 		"unknown-fields": unknownFieldsSurvive, "forget": forgetLeavesForeignData, "crash-after-wait": crashAfterWaitIsRemembered,
 		"wipe-in-outage": wipeDuringOutage, "slow": slowHandshake, "revoked-min-hold": revokedHoldIsNotDetached,
-		"empty-namespace": emptyNamespaceIsNoWipe, "private-waiter": privateWaiterIsNoError,
+		"empty-namespace": emptyNamespaceIsNoWipe, "private-waiter": privateWaiterIsNoError, "refused": refusedRequestCreatesNoEntry,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -204,5 +204,29 @@ func revokedHoldIsNotDetached(t *testing.T, p place) {
 	}
 	if s := backendtest.InspectOne(t, p, "j"); len(s.Holders) > 0 || !s.Last.Succeeded() {
 		t.Errorf("%+v", s)
+	}
+}
+
+func refusedRequestCreatesNoEntry(t *testing.T, p place) {
+	changes := func() int32 {
+		_, stat, err := p.c.Get(p.root + "/j")
+		if err != nil {
+			t.Fatal(err)
+		}
+		return stat.Cversion
+	}
+	requests := func() []backend.Request {
+		return []backend.Request{exclusive(time.Minute), backendtest.Detached(exclusive(time.Minute), time.Minute)}
+	}
+	for _, holder := range requests() {
+		h := backendtest.MustAcquire(t, p, holder)
+		for _, req := range append(requests(), backendtest.Request("j", backendtest.Slots(2))) {
+			before := changes()
+			backendtest.MustBeBusy(t, p, req)
+			if n := changes() - before; n != 0 {
+				t.Errorf("a refused request (%v, detached: %v) has changed the queue %d times", req.Mode, req.Detached, n)
+			}
+		}
+		backendtest.MustRelease(t, h)
 	}
 }

@@ -75,6 +75,9 @@ func (w *waiter) tryOnce(ctx context.Context) (backend.Hold, error) {
 		if err := w.noticeLoss(ctx, now); err != nil {
 			return nil, err
 		}
+		if err := w.refuseIfBusy(ctx, now); err != nil {
+			return nil, err
+		}
 		if started, err = w.join(ctx, now); started.first.node != "" {
 			now.last.stat.NumChildren++ // our run
 			now, own = state{entries: []entry{started.first}, last: now.last}, 0
@@ -122,26 +125,53 @@ func (w *waiter) find(ctx context.Context) (now state, own int, err error) {
 	return now, own, nil
 }
 
+// refuseIfBusy returns a *backend.BusyError if the request must not wait, and the queue would not admit it. Such a request
+// creates no entry. If the holder left just then, others would mistake that entry for the next holder.
+func (w *waiter) refuseIfBusy(ctx context.Context, now state) error {
+	if !w.req.NoWait || len(now.entries) == 0 {
+		return nil
+	}
+	if err := w.catchUp(ctx); err != nil { // a follower may still show a holder that has left
+		return err
+	}
+	now, own, err := w.find(ctx)
+	if err != nil || own >= 0 {
+		return cmp.Or(err, errChanged)
+	}
+	ours := entry{token: w.req.Token, mode: w.req.Mode, recipe: w.b.opts.Recipe}
+	d, err := w.applyRules(ctx, append(now.entries, ours), len(now.entries))
+	if err != nil || d.Admitted {
+		return err
+	}
+	return w.busy(ctx, now.entries, d.Ahead)
+}
+
+// applyRules returns the decision of the queue for our entry, and deletes the expired entries in its way.
+func (w *waiter) applyRules(ctx context.Context, entries []entry, own int) (d queue.Decision, err error) {
+	for _, e := range entries {
+		if e.recipe != w.b.opts.Recipe {
+			return d, w.mixedRecipes()
+		}
+	}
+	d = queue.Decide(queueOf(entries), own)
+	var detached []entry
+	for _, i := range d.Leases {
+		detached = append(detached, entries[i])
+	}
+	w.nextEnd, err = w.evict(ctx, detached)
+	if err == nil && d.Conflict >= 0 {
+		err = backend.OtherSlots(w.req.Mode.N, entries[d.Conflict].mode.N)
+	}
+	return d, err
+}
+
 // decide takes the lock if the queue allows that. Otherwise it watches the entries that are in our way, and
 // returns a *backend.BusyError.
 func (w *waiter) decide(ctx context.Context, now state, own int, started start) (backend.Hold, error) {
-	for _, e := range now.entries {
-		if e.recipe != w.b.opts.Recipe {
-			return nil, w.mixedRecipes()
-		}
-	}
-	d := queue.Decide(queueOf(now.entries), own)
-	var detached []entry
-	for _, i := range d.Leases {
-		detached = append(detached, now.entries[i])
-	}
-	var err error
-	w.nextEnd, err = w.evict(ctx, detached)
+	d, err := w.applyRules(ctx, now.entries, own)
 	switch left := w.memory.Left(); {
 	case err != nil:
 		return nil, err
-	case d.Conflict >= 0:
-		return nil, backend.OtherSlots(w.req.Mode.N, now.entries[d.Conflict].mode.N)
 	case d.Admitted && left > 0:
 		w.nextEnd = left
 		return nil, w.memory.Busy()
