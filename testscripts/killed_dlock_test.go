@@ -46,7 +46,8 @@ func TestFailedCrashReleaseDelaysNoCaller(t *testing.T) {
 	t.Parallel()
 	s := redistest.Start(t)
 	r := relay.New(t, s.Addr())
-	l := &leased{Cmd: dlock(t.TempDir(), "redis://"+r.Addr(), "run", "--outage", "10m", "j", "-c", "touch started; exec sleep 300"), t: t}
+	const job = ": >started; exec sleep 300" // touch would be a second process, for which the guard prints a message
+	l := &leased{Cmd: dlock(t.TempDir(), "redis://"+r.Addr(), "run", "--outage", "10m", "j", "-c", job), t: t}
 	stderr, err := l.StderrPipe()
 	if err == nil {
 		err = l.Start()
