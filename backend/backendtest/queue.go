@@ -211,6 +211,7 @@ func NewCrowd(t testing.TB, open func() backend.Backend, req backend.Request, n 
 	}
 	first, exclusive := client(), req
 	exclusive.Mode = Exclusive
+	exclusive.TTL = time.Hour // nobody renews it while the queue fills
 	h := MustAcquire(t, first, exclusive)
 	c := &Crowd{entered: make(chan time.Time, n), left: make(chan time.Time, n)}
 	for range n {
