@@ -43,7 +43,7 @@ export GOFLAGS := -trimpath $(GOFLAGS)
 
 .PHONY: build package snapshot release lint vulnerabilities
 .PHONY: check test servers programs kubernetes-programs test-kubernetes test-upgrade test-versions test-systemd test-containers record-release
-.PHONY: full full-programs full-light full-race full-race-heavy full-long full-searches full-portable test-macos
+.PHONY: full full-programs full-race full-race-heavy full-long full-searches full-portable test-macos
 .PHONY: torture torture-exclusion torture-survival faults long-run fuzz speed speed-queue speed-inspect speed-outage
 
 build:
@@ -152,16 +152,13 @@ full:
 	./tools/install-deps full
 	$(MAKE) -j2 servers programs
 	$(MAKE) kubernetes-programs full-programs
-	$(MAKE) -j1 --keep-going full-light full-race-heavy full-long full-portable full-searches
+	$(MAKE) -j1 --keep-going full-race test-kubernetes full-race-heavy full-long full-portable full-searches
 
 full-programs:
 	CGO_ENABLED=1 ./tools/compile-tests -tags full -race ./...
 	CGO_ENABLED=1 go build -C testscripts/peers ./...
 	go build -C tools/nfpm -o /dev/null .
 	$(BUILD) -tags full ./testscripts
-
-full-light:
-	$(MAKE) -j2 --keep-going full-race test-kubernetes
 
 # ZooKeeper's tests start first, since they wait for 10 minutes.
 full-race:
