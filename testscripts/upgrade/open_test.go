@@ -90,6 +90,12 @@ func useLock(h host, l lock, fence uint64) {
 	if l.Name == "cron" && !strings.Contains(h.want(0, "inspect", "--json", l.Name), sampleCron) {
 		h.t.Error("the job has lost its schedule")
 	}
+	if l.Name == "logged" && !strings.Contains(h.want(0, "inspect", l.Name), "| "+sampleLogLine) {
+		h.t.Error("the job has lost its log lines")
+	}
+	if l.Name == "sequence" {
+		h.want(lost, "run", "--sequence=41", l.Name, "true")
+	}
 	isJob := l.Name == "once-per" || l.Name == "cron"
 	if isJob && h.want(0, "run", "--once-per", sampleTTL.String(), l.Name, "echo", "ran") != "" {
 		h.t.Error("the job ran twice in its period")

@@ -2,6 +2,7 @@ package upgrade
 
 import (
 	"encoding/json"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -36,8 +37,9 @@ type entry struct {
 }
 
 const (
-	sampleTTL  = 10 * time.Minute
-	sampleCron = "30 2 * * 1-5"
+	sampleTTL     = 10 * time.Minute
+	sampleCron    = "30 2 * * 1-5"
+	sampleLogLine = "Datenträger voll"
 
 	// sampleBoot replaces the boot ID in samples, so that their processes always belong to another machine.
 	sampleBoot = "00000000-0000-4000-8000-00000000b007"
@@ -67,6 +69,11 @@ func recordSample(t *testing.T, s service, r release, path string) {
 	}
 	if old.accepts("run", "--cron", sampleCron, "cron", "echo", "ran") {
 		names = append(names, "cron")
+	}
+	if old.accepts("run", "--sequence=42", "sequence", "true") { // the same release brought --log
+		log := filepath.Join(t.TempDir(), "job.log")
+		old.want(3, "run", "--once-per", sampleTTL.String(), "--log", log, "logged", "-c", "echo "+sampleLogLine+"; exit 3")
+		names = append(names, "sequence", "logged")
 	}
 	old.accepts(sampleCheck...)
 	for mode, flag := range modes {
