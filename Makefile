@@ -78,7 +78,7 @@ check:
 # tools/suite divides the tests into parts, and installs and builds what these need.
 test: export TMPDIR ?= $(shell ./tools/test-tmpdir)
 test:
-	go run ./tools/suite test $(BACKEND)
+	go run ./tools/suite $(if $(SERIAL),-serial) test $(BACKEND)
 	@[ "$$(id -u)" = 0 ] || [ -n '$(BACKEND)' ] || ./tools/root-tests
 
 test-kubernetes:

@@ -1,8 +1,8 @@
 // Suite runs the tests of "make test" and "make full" in parts, and gives a verdict for each part.
 // docs/development/testing.md describes the parts.
 //
-//	suite [-list | -n] test [SERVICE...]
-//	suite [-list | -n] full [PART...]
+//	suite [-list | -n | -serial] test [SERVICE...]
+//	suite [-list | -n | -serial] full [PART...]
 //
 // It runs in the top directory, with the variables that the Makefile sets.
 package main
@@ -19,6 +19,7 @@ import (
 var (
 	list   = flag.Bool("list", false, "list the parts")
 	dryRun = flag.Bool("n", false, "print the commands, and run none")
+	serial = flag.Bool("serial", false, "run one part at a time")
 )
 
 func main() {
@@ -31,14 +32,14 @@ func main() {
 
 func run(args []string) error {
 	if len(args) == 0 || (args[0] != "test" && args[0] != "full") {
-		return errors.New("usage: suite [-list | -n] test|full [NAME...]")
+		return errors.New("usage: suite [-list | -n | -serial] test|full [NAME...]")
 	}
 	target, names := args[0], args[1:]
 	packages, err := readPackages(".")
 	if err != nil {
 		return err
 	}
-	s := &session{out: os.Stdout, execute: execute}
+	s := &session{out: os.Stdout, execute: execute, serial: *serial}
 	if target == "full" {
 		s.memory = newMemory(".")
 		s.repeat = len(names) > 0

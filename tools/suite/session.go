@@ -15,6 +15,7 @@ type session struct {
 	parts  []part
 	memory *memory // nil if no pass is remembered
 	repeat bool    // parts run although they have passed
+	serial bool    // one part runs at a time
 
 	// execute runs a command and returns its output. Tests replace it.
 	execute func(command) ([]byte, error)
@@ -43,6 +44,11 @@ func (s *session) run() (failed []string) {
 	s.build(pending)
 	built := time.Since(began)
 
+	if s.serial {
+		for i := range pending {
+			pending[i].lane = alone
+		}
+	}
 	inLane := func(l lane) []part {
 		return slices.DeleteFunc(slices.Clone(pending), func(p part) bool { return p.lane != l })
 	}

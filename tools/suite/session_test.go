@@ -52,6 +52,19 @@ func TestFailureStopsNoOtherPart(t *testing.T) {
 	})
 }
 
+func TestSerialPartsDoNotOverlap(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		runWith(&session{parts: partsOf(busy, "a", "b", "c"), serial: true}, func(string) error {
+			time.Sleep(time.Minute)
+			return nil
+		})
+		if took := time.Since(began); took != 3*time.Minute {
+			t.Errorf("three parts of a minute each took %v", took)
+		}
+	})
+}
+
 func TestLanes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		parts := slices.Concat(partsOf(busy, "b1", "b2", "b3"), partsOf(waiting, "w"), partsOf(alone, "a"), partsOf(last, "l1", "l2", "l3"))
