@@ -61,6 +61,10 @@ func withServices(t *testing.T, dir, text string) string {
 	if program := otherPrograms.FindString(text); program != "" {
 		integration.Needs(t, program)
 	}
+	if strings.Contains(text, "apprise ") {
+		// It loads 600 files. Reading them from a cold disk must not count against the time limit of --notify.
+		paste(t, dir, dir, "apprise --version")
+	}
 	for _, s := range []struct {
 		named string
 		start func() string

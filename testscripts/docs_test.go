@@ -58,7 +58,9 @@ func TestPages(t *testing.T) {
 				continue // it shows days of history, which TestTranscriptsOfInspect creates in virtual time
 			}
 			t.Run(fmt.Sprintf("%s %d %s", strings.TrimPrefix(page, "../"), i+1, block.language), func(t *testing.T) {
-				t.Parallel()
+				if !strings.Contains(block.text, "--notify '") { // beside starting servers, its command can miss the time limit
+					t.Parallel()
+				}
 				if portable && strings.Contains(block.text, "wait-daemons") {
 					t.Skip("only Linux can wait for daemons")
 				}
