@@ -14,7 +14,7 @@ func TestRightsOfTheConsulPage(t *testing.T) {
 	t.Parallel()
 	server := consultest.StartSecured(t, "8f2c5d1e-3b7a-4c69-9e04-6a1d2f7b8c35")
 	acl := server.Client().ACL()
-	rules := blockBelow(t, "../docs/backends/consul.md", "Rights")
+	rules := blockBelow(t, "../docs/backends/consul.md", "Permissions")
 	policy, _, err := acl.PolicyCreate(&api.ACLPolicy{Name: "dlock", Rules: rules}, nil)
 	if err != nil {
 		t.Fatal(err)
