@@ -26,8 +26,8 @@ func testTranscript(t *testing.T, dir, transcript string) {
 	}
 }
 
-// varying matches what differs from run to run: owners, URLs, servers, numbers and times.
-var varying = regexp.MustCompile(`\S+@\S+|\w+://\S+|\S+:\d+|\d[\d.,]*(µs|ms|s)?`)
+// varying matches what differs from run to run: owners, URLs, servers, tokens, numbers and times.
+var varying = regexp.MustCompile(`\S+@\S+|\w+://\S+|\S+:\d+|\b[0-9a-f]{8}\b|\d[\d.,]*(µs|ms|s)?`)
 
 // stableWords returns the words of an output, without its layout and without what varies.
 func stableWords(text string) string {
