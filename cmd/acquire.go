@@ -30,32 +30,32 @@ type acquireOptions struct {
 	tokenFile string
 }
 
-const acquireExamples = `  dlock acquire --pid $$ nightly >/dev/null || exit    lock the rest of a script
-
-  token=$(dlock acquire --ttl 10m deploy) || exit
-  dlock run --token "$token" deploy -- ./deploy
-  dlock release deploy "$token"
+const acquireExamples = `  token=$(dlock acquire --ttl 10m deploy) || exit      take the lock
+  dlock run --token "$token" deploy -- ./deploy        run a step under it
+  dlock release deploy "$token"                        give it back
+  dlock acquire --pid $$ nightly >/dev/null || exit    lock the rest of a script
 
   lease=$(dlock acquire --ttl 1h --pool rig1,rig2 rigs) || exit
   dlock release $lease`
 
-const acquireLong = `Take the lock NAME and print its token.
+const acquireLong = `Take the lock NAME and print its token, so that a script can hold the lock
+across several commands.
 
-With --pid, a background process renews the lock while process PID lives, and
-releases it afterwards. If the lock is lost, PID and its descendants are stopped
-before anyone else can get the lock. dlock release ends the lock early.
+With --pid, a background process renews the lock for as long as process PID is
+alive, and then releases it. If the lock is lost, dlock stops PID and its
+descendants before anyone else can get it. Use dlock release to let go earlier.
 
-Without --pid, the lock expires after --ttl, unless you renew or release it
-before. Run each step with dlock run --token, which renews the lock and stops
-the step if it is lost. Nothing stops other commands of your script. On the file
-backend, such a lock excludes dlock, but not flock(1).
+Without --pid, the lock expires after --ttl unless you renew or release it
+first. Run each step of your script with dlock run --token, which renews the
+lock and stops the step if the lock is lost; other commands are not stopped.
+On the file backend, this kind of lock keeps out dlock but not flock(1).
 
-With --pool, wait in the queue of NAME, take the first free member, and print
-"MEMBER TOKEN". From then on, MEMBER is the name of the lock.
+With --pool, dlock waits in NAME's queue, takes the first free member and prints
+"MEMBER TOKEN". From then on, use MEMBER as the lock name.
 
-With --token-file, the lock is busy while a step runs with the token in FILE.
-Between steps, all users of one file are one holder, and do not exclude each
-other. So give each run of a script its own file.
+With --token-file, the lock is busy while a step is running with the token in
+FILE. Between steps, everyone who uses that file counts as the same holder and
+gets the lock, so give each run of a script its own file.
 
 ` + acquireExitCodes
 
@@ -63,7 +63,7 @@ func newAcquireCmd(a *app, runF func(*acquireOptions) error) *cobra.Command {
 	o := &acquireOptions{jobOptions: jobOptions{grace: defaultGrace}}
 	c := &cobra.Command{
 		Use:     "acquire [flags] NAME",
-		Short:   "Take a lock and print its token",
+		Short:   "Take a lock for several commands, and print its token",
 		Long:    acquireLong,
 		Example: acquireExamples,
 		RunE: func(c *cobra.Command, args []string) error {
@@ -81,14 +81,14 @@ func newAcquireCmd(a *app, runF func(*acquireOptions) error) *cobra.Command {
 		ValidArgsFunction: a.completeNames,
 	}
 	o.addFlags(c.Flags())
-	c.Flags().Lookup("ttl").Usage = "the lock expires after `D`, unless it is renewed ($DLOCK_TTL)"
+	c.Flags().Lookup("ttl").Usage = "expire after `D` unless renewed ($DLOCK_TTL)"
 	c.Flags().Var(&o.pool, "pool", "take one free member of `LIST`, such as rig1,rig2, and print it before the token")
-	c.Flags().Var(&o.pid, "pid", "keep the lock until process `PID` ends; in a script, $$ is its own")
-	c.Flags().Var(&o.grace, "grace", "with --pid: to stop the process, send SIGTERM, and SIGKILL after `D`"+graceLimit)
+	c.Flags().Var(&o.pid, "pid", "keep the lock until process `PID` exits; in a script, pass $$")
+	c.Flags().Var(&o.grace, "grace", "with --pid: to stop the process, send SIGTERM, then SIGKILL after `D`"+graceLimit)
 	o.stop.addFlags(c, "with --pid: ", "the process")
 	c.Flags().Var(&o.maxRun, "max-run", "with --pid: stop the process after `D`")
 	c.Flags().BoolVar(&o.reentrant, "reentrant", false, "with --pid: if the process or a parent already holds this lock, reuse it, and print a token that release ignores")
-	c.Flags().StringVar(&o.tokenFile, "token-file", "", "also write the token to `FILE`; if the token in it still holds the lock and no step is running, renew that")
+	c.Flags().StringVar(&o.tokenFile, "token-file", "", "also write the token to `FILE`; if the token already there still holds the lock and no step is running, renew it instead")
 	c.Flags().BoolVar(&o.json, "json", false, "print JSON: name (with --pool: the member), token, fence (the fencing token) and expires_in (seconds)")
 	return c
 }

@@ -37,12 +37,14 @@ type benchOptions struct {
 	html      string
 }
 
-const benchLong = `Measure lock services under load, and check that no two clients ever hold a
-lock at once. To compare services, name several: they take turns, so that other
-load on the machine affects all of them.
+const benchExamples = `  dlock bench
+  dlock bench -b file:///tmp/locks -b redis://localhost --html report.html`
 
-  dlock bench
-  dlock bench -b file:///tmp/locks -b redis://localhost --html report.html
+const benchLong = `Measure lock services under load, and check that no two clients ever hold a
+lock at once.
+
+To compare services, repeat --backend. They take turns, so that any other load
+on the machine affects all of them.
 
 Workloads:
   uncontended    each client takes and releases its own lock
@@ -50,7 +52,7 @@ Workloads:
   processes      whole dlock run processes, and flock(1) for comparison
   crash          dlock run is killed while another client waits
 
-Figures:
+Results:
 `
 
 const benchNotes = `
@@ -72,10 +74,11 @@ func benchHelp() string {
 func newBenchCmd(a *app) *cobra.Command {
 	o := &benchOptions{duration: duration(10 * time.Second), clients: 8, hold: duration(5 * time.Millisecond), crashTTL: duration(2 * time.Second)}
 	c := &cobra.Command{
-		Use:   "bench [flags]",
-		Short: "Measure lock services under load, and check that they are safe",
-		Long:  benchHelp(),
-		Args:  usage(cobra.NoArgs),
+		Use:     "bench [flags]",
+		Short:   "Measure lock services under load, and check that they are safe",
+		Long:    benchHelp(),
+		Example: benchExamples,
+		Args:    usage(cobra.NoArgs),
 		RunE: func(*cobra.Command, []string) error {
 			if err := o.check(); err != nil {
 				return err
@@ -84,13 +87,13 @@ func newBenchCmd(a *app) *cobra.Command {
 		},
 	}
 	flags := c.Flags()
-	flags.StringArrayVarP(&o.backends, "backend", "b", nil, "lock service, as a `URL`; repeat it to compare several")
-	flags.StringSliceVar(&o.workloads, "workload", bench.Workloads(), "run only `LIST`, separated by commas")
+	flags.StringArrayVarP(&o.backends, "backend", "b", nil, "lock service `URL`; repeat it to compare several")
+	flags.StringSliceVar(&o.workloads, "workload", bench.Workloads(), "comma-separated `LIST` of workloads to run")
 	flags.Lookup("workload").DefValue = "all"
 	flags.Var(&o.duration, "duration", "measure each workload for `D` per service")
 	flags.Var(&o.clients, "clients", "use `N` clients at once")
-	flags.Var(&o.hold, "hold", "in contention, hold the lock for `D`")
-	flags.Var(&o.crashTTL, "ttl", "in crash, use a lease of `D`")
+	flags.Var(&o.hold, "hold", "contention workload: hold the lock for `D`")
+	flags.Var(&o.crashTTL, "ttl", "crash workload: use a TTL of `D`")
 	flags.BoolVar(&o.json, "json", false, "print JSON, with times in seconds")
 	flags.StringVar(&o.html, "html", "", "also write a web page with charts to `FILE`")
 	completeValues(c, "workload", bench.Workloads()...)

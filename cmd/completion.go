@@ -17,21 +17,22 @@ import (
 	"github.com/dlock/dlock/internal/text"
 )
 
-const completionLong = `Print the completion script of a shell.
+const completionExamples = `  dlock completion bash > /etc/bash_completion.d/dlock
+  dlock completion zsh > "${fpath[1]}/_dlock"
+  dlock completion fish > ~/.config/fish/completions/dlock.fish
+  dlock completion powershell | Out-String | Invoke-Expression`
 
-  bash:        dlock completion bash > /etc/bash_completion.d/dlock
-  zsh:         dlock completion zsh > "${fpath[1]}/_dlock"
-  fish:        dlock completion fish > ~/.config/fish/completions/dlock.fish
-  PowerShell:  dlock completion powershell | Out-String | Invoke-Expression
+const completionLong = `Print a script that adds tab completion for dlock to your shell.
 
-bash also needs the package bash-completion.`
+For bash, you also need the bash-completion package.`
 
 func newCompletionCmd(a *app) *cobra.Command {
 	shells := []string{"bash", "zsh", "fish", "powershell"}
 	return &cobra.Command{
 		Use:       "completion " + strings.Join(shells, "|"),
-		Short:     "Print the completion script of a shell",
+		Short:     "Print a shell completion script",
 		Long:      completionLong,
+		Example:   completionExamples,
 		ValidArgs: shells,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 || !slices.Contains(shells, args[0]) {

@@ -49,16 +49,16 @@ const (
 
 	runExitCodes = `Exit codes:
   the exit code of COMMAND, or 128+n if signal n ended it` + takingExitCodes + busyExitCode + `
-  76   lost: the lock was lost, a newer --replace or --supersede came, or a
+  76   lost: the lock was lost, a newer run used --replace or --supersede, or a
        higher --sequence has started` + deniedExitCode + `
-  124  --max-run reached
+  124  timed out (--max-run)
   126  COMMAND is not executable
   127  COMMAND was not found
 COMMAND may use the same codes. To tell them apart, use --report.`
 	acquireExitCodes = `Exit codes:
   0    acquired` + takingExitCodes + busyExitCode + `
-  76   lost: the lock was lost before its token was printed, a newer --replace
-       or --supersede came, or a higher --sequence has started` + deniedExitCode
+  76   lost: the lock was lost before its token was printed, a newer run used
+       --replace or --supersede, or a higher --sequence has started` + deniedExitCode
 	renewExitCodes = `Exit codes:
   0    done` + commonExitCodes + expiredExitCode + deniedExitCode
 	releaseExitCodes = `Exit codes:

@@ -13,15 +13,15 @@ const flockExamples = `  dlock flock -n /var/lock/backup ./backup.sh    skip thi
   exec 9>/var/lock/backup; dlock flock 9         lock the rest of a script
   dlock inspect --path /var/lock/backup          show the holder and the waiters`
 
-const flockLong = `Do what flock(1) does, with the same flags, locks and exit codes. A link named
-flock that points to dlock does the same.
+const flockLong = `A replacement for flock(1), with the same flags, locks and exit codes. You can
+also run it through a link named flock that points to dlock.
 
-PATH is a file or a directory. A missing file is created. Nothing is written
-into it or beside it. With -c, $SHELL runs the shell command.
+PATH is a file or a directory. dlock creates the file if it is missing, but
+writes nothing into it or next to it. With -c, the command is run by $SHELL.
 
-This command uses no lock service and no DLOCK_ variable. If you kill it,
-COMMAND continues. To take the same lock with a guard, --max-run and messages,
-use: dlock run --path PATH -- COMMAND
+dlock flock uses no lock service and ignores DLOCK_ variables. If you kill it,
+COMMAND keeps running. To take the same lock with dlock's guard process,
+--max-run and messages, use: dlock run --path PATH -- COMMAND
 
 Exit codes:
   the exit code of COMMAND, or 128+n if signal n ended it

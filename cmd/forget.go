@@ -26,14 +26,15 @@ const forgetExamples = `  dlock forget deploy-4711                     remove on
   dlock forget --dry-run --older-than 30d      list the locks unused for 30 days
   dlock forget --older-than 30d                remove them`
 
-const forgetLong = `Remove all that the lock service stores about free locks: the last run, the
-starts of periodic jobs, and the highest number of --sequence. A lock that is
-held or waited for is never removed. Fencing tokens keep growing if a name is
-used again.
+const forgetLong = `Remove everything the lock service stores about a free lock: its last run, the
+starts of its periodic jobs, and its highest --sequence number.
+
+A lock that has a holder or a waiter is never removed. If you use the name
+again, its fencing tokens keep increasing.
 
 --older-than counts from the end of the last run, or from the last dlock acquire
-or dlock release. It keeps a lock whose periodic job is not due yet, and one
-with a number.
+or dlock release. It keeps locks whose periodic job is not due yet, and locks
+that use --sequence.
 
 Exit codes:
   0    done` + commonExitCodes + `
@@ -55,8 +56,8 @@ func newForgetCmd(a *app) *cobra.Command {
 		},
 		ValidArgsFunction: a.completeNames,
 	}
-	c.Flags().Var(&o.olderThan, "older-than", "remove the locks that were last used more than `D` ago")
-	c.Flags().BoolVar(&o.dryRun, "dry-run", false, "print the names, and remove nothing")
+	c.Flags().Var(&o.olderThan, "older-than", "remove locks last used more than `D` ago")
+	c.Flags().BoolVar(&o.dryRun, "dry-run", false, "list the locks without removing them")
 	return c
 }
 

@@ -11,49 +11,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/dlock/dlock/cmd/internal/ui"
+	"github.com/dlock/dlock/internal/flaggroup"
 )
-
-// flagGroups sorts the flags in help texts, the common ones first. The help leaves out a flag that is not listed.
-var flagGroups = []struct{ title, flags string }{
-	{"Flags", "pid force yes check notify watch interval older-than dry-run strict workload duration clients hold json format output html"},
-	{"Waiting", "no-wait nonblock wait max-waiters busy-exit-code conflict-exit-code"},
-	{"Periodic jobs", "cron max-late time-zone retry-failed once-per skipped-exit-code"},
-	{"The job", "max-run log grace reason report command close no-fork"},
-	{"Lock service", "backend backend-file outage ttl"},
-	{"Sharing", "shared exclusive slots pool"},
-	{"Which locks", "also also-shared path token token-file fd unlock"},
-	{"Output", "quiet verbose log-format help version"},
-	{"Newer runs win", "sequence supersede replace"},
-	{"Processes and signals", "background kill-mode stop-signal"},
-	{"Advanced", "aligned period-offset min-hold reentrant namespace report-fd on-lost now fcntl start length"},
-}
-
-// shortHelp is the annotation with the text for -h. Without it, -h is the same as --help.
-const shortHelp = "short help"
-
-// runShortHelp fits a terminal of 24 lines, together with the prompts before and after it.
-const runShortHelp = `Usage: dlock run [flags] NAME [--] COMMAND [ARG…]
-Run COMMAND under the lock NAME, and stop it if the lock is lost.
-
-Examples:
-  dlock run nightly -- ./backup.sh          wait for the lock, then run
-  dlock run -n nightly -- ./backup.sh       skip this run if the lock is busy
-  dlock run --cron '0 2 * * *' nightly -- ./backup.sh         in each crontab
-
-Everyday flags:
-  -n, --no-wait        fail at once if the lock is busy
-  -w, --wait D         wait up to D for the lock, such as 30s or 5m
-      --max-run D      stop the command after D
-      --log FILE       append the output to FILE; alarms carry its last lines
-      --cron EXPR      run on only one host at each time of the schedule EXPR
-      --retry-failed   with --cron: run again if that time's run has failed
-  -s, --shared         share the lock with other --shared holders
-      --slots N        allow N holders at once
-  -b, --backend URL    use a lock service, such as redis://HOST
-  -q, --quiet          print errors only, and nothing if the lock is busy
-
-All flags and the exit codes: dlock run --help, or man dlock-run
-`
 
 // helpWidth is the width of a terminal, in columns.
 const helpWidth = 80
@@ -61,32 +20,35 @@ const helpWidth = 80
 // helpFunc returns cobra's help function for a command line. pflag does not record whether the user wrote -h or --help.
 func helpFunc(args []string) func(*cobra.Command, []string) {
 	return func(c *cobra.Command, _ []string) {
-		short := c.Flags().Changed("help") && !slices.Contains(args, "--help")
-		if short && c.Annotations[shortHelp] != "" {
-			fmt.Fprint(c.OutOrStdout(), c.Annotations[shortHelp])
-		} else {
+		if slices.Contains(args, "--help") {
 			printHelp(c.OutOrStdout(), c)
+		} else {
+			printShortHelp(c.OutOrStdout(), c)
 		}
 	}
 }
 
-// printHelp prints examples, usage, description, all flags and exit codes.
+// printHelp prints purpose, usage, examples, details, all flags and exit codes.
 func printHelp(out io.Writer, c *cobra.Command) {
 	about, exitCodes, _ := strings.Cut(c.Long, "Exit codes:\n")
+	opening, details, _ := strings.Cut(strings.TrimSpace(about), "\n\n")
+	fmt.Fprintf(out, "%s\n\nUsage:\n  %s\n", cmp.Or(opening, c.Short+"."), c.UseLine())
 	if c.Example != "" {
-		fmt.Fprintf(out, "Examples:\n%s\n\n", c.Example)
+		fmt.Fprintf(out, "\nExamples:\n%s\n", c.Example)
 	}
-	fmt.Fprintf(out, "Usage:\n  %s\n\n%s\n", c.UseLine(), cmp.Or(strings.TrimSpace(about), c.Short+"."))
+	if details != "" {
+		fmt.Fprintf(out, "\n%s\n", details)
+	}
 	if c.HasAvailableSubCommands() {
 		fmt.Fprintf(out, "\n%s", commandList(c))
 	}
-	for _, g := range flagGroups {
-		printGroup(out, c, g.title, g.flags)
+	for _, g := range flaggroup.Of(c.Flag) {
+		fmt.Fprintf(out, "\n%s:\n%s", g.Title, flagList(g.Flags))
 	}
 	if exitCodes != "" {
 		fmt.Fprintf(out, "\nExit codes:\n%s\n", exitCodes)
 	}
-	fmt.Fprintf(out, "\n%s\n", manualLine(c))
+	fmt.Fprintf(out, "\nManual: man %s, and README.md in /usr/share/doc/dlock or a clone\n", manualPage(c))
 }
 
 // commandList says what each subcommand of c does.
@@ -109,30 +71,26 @@ func missingSubcommand(u *ui.Printer, root *cobra.Command) error {
 	return &exitError{code: exitUsage, msg: "missing subcommand", hint: "try dlock run NAME -- COMMAND, or see dlock --help"}
 }
 
-// manualLine says where to read more about c.
-func manualLine(c *cobra.Command) string {
+// manualPage names the manual page of c.
+func manualPage(c *cobra.Command) string {
 	if !c.IsAvailableCommand() { // dlock help has no page
 		c = c.Root()
 	}
-	return "Manual: man " + strings.ReplaceAll(c.CommandPath(), " ", "-") + ", and README.md in /usr/share/doc/dlock or a clone"
+	return strings.ReplaceAll(c.CommandPath(), " ", "-")
 }
 
-// printGroup prints those of the named flags that c has.
-func printGroup(out io.Writer, c *cobra.Command, title, names string) {
-	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
-	flags.SortFlags = false
-	for name := range strings.FieldsSeq(names) {
-		if f := c.Flag(name); f != nil && f.Name == name { // Flag also finds the spellings of flock(1)
-			shown := *f
-			if f.Value.Type() == "bool" {
-				shown.Value = plainSwitch{f.Value}
-			}
-			flags.AddFlag(&shown)
+// flagList lays out flags and their descriptions in two columns.
+func flagList(flags []*pflag.Flag) string {
+	set := pflag.NewFlagSet("", pflag.ContinueOnError)
+	set.SortFlags = false
+	for _, f := range flags {
+		shown := *f
+		if f.Value.Type() == "bool" {
+			shown.Value = plainSwitch{f.Value}
 		}
+		set.AddFlag(&shown)
 	}
-	if flags.HasAvailableFlags() {
-		fmt.Fprintf(out, "\n%s:\n%s", title, flags.FlagUsagesWrapped(helpWidth))
-	}
+	return set.FlagUsagesWrapped(helpWidth)
 }
 
 // plainSwitch hides the method IsBoolFlag, for which pflag would print "[=true|false]" after the flag's name.
@@ -142,7 +100,7 @@ type plainSwitch struct{ pflag.Value }
 func newHelpCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:               "help [command]",
-		Short:             "Help about any command",
+		Short:             "Show the full help for a command",
 		Args:              usage(cobra.MaximumNArgs(1)),
 		PersistentPreRunE: func(*cobra.Command, []string) error { return nil }, // ignore faulty variables
 		RunE: func(c *cobra.Command, args []string) error {
@@ -151,7 +109,8 @@ func newHelpCmd() *cobra.Command {
 				return usageError("unknown command %q; use one of: %s", args[0], strings.Join(namesOf(c.Root()), " "))
 			}
 			about.InitDefaultHelpFlag()
-			return about.Help()
+			printHelp(c.OutOrStdout(), about)
+			return nil
 		},
 		ValidArgsFunction: func(c *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
 			if len(args) > 0 {

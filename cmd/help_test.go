@@ -7,11 +7,12 @@ import (
 	"testing"
 	"unicode/utf8"
 
+	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 )
 
 func TestAllHelpFits80Columns(t *testing.T) {
-	lines := [][]string{{"--help"}, {"help", "help"}, {"run", "-h"}}
+	lines := [][]string{{"--help"}, {"help", "help"}}
 	for _, name := range namesOf(Root()) {
 		lines = append(lines, []string{name, "--help"})
 	}
@@ -28,16 +29,43 @@ func TestAllHelpFits80Columns(t *testing.T) {
 func TestEveryFlagHasOneGroup(t *testing.T) {
 	root := Root()
 	for _, c := range append(root.Commands(), root) {
-		help := helpOf(t, append(strings.Fields(c.CommandPath())[1:], "--help")...)
+		help := helpOfCommand(t, c, "--help")
 		c.LocalFlags().VisitAll(func(f *pflag.Flag) {
 			if n := len(flagLine(f.Name).FindAllString(help, -1)); n != 1 && !f.Hidden {
-				t.Errorf("%s --help lists --%s %d times; name it once in flagGroups", c.CommandPath(), f.Name, n)
+				t.Errorf("%s --help lists --%s %d times; name it once in internal/flaggroup", c.CommandPath(), f.Name, n)
 			}
 		})
 	}
 }
 
-func TestShortHelpOfRunFitsOneScreen(t *testing.T) {
+func TestShortHelpFitsOneScreen(t *testing.T) {
+	root := Root()
+	root.InitDefaultHelpCmd()
+	for _, c := range append(root.Commands(), root) {
+		help := helpOfCommand(t, c, "-h")
+		// The prompts before and after the help take two of the 24 lines.
+		if strings.Count(help, "\n") > 22 || regexp.MustCompile(`.{81}|\t`).MatchString(help) {
+			t.Errorf("%s -h does not fit; see commonFlags:\n%s", c.CommandPath(), help)
+		}
+		if !strings.Contains(help, c.CommandPath()+" --help") {
+			t.Errorf("%s -h does not mention --help", c.CommandPath())
+		}
+	}
+}
+
+func TestHelpBeginsWithThePurpose(t *testing.T) {
+	root := Root()
+	sentences := regexp.MustCompile(`^(\S.*\n){0,3}\S.*\.\n\nUsage:`)
+	for _, c := range append(root.Commands(), root) {
+		for _, flag := range []string{"-h", "--help"} {
+			if help := helpOfCommand(t, c, flag); !sentences.MatchString(help) {
+				t.Errorf("%s %s:\n%s", c.CommandPath(), flag, help)
+			}
+		}
+	}
+}
+
+func TestShortHelpInOtherSpellings(t *testing.T) {
 	for _, args := range [][]string{{"run", "-h"}, {"exec", "-nh"}, {"-q", "run", "-h"}} {
 		help := helpOf(t, args...)
 		if lines := strings.Count(help, "\n"); lines > 22 {
@@ -52,14 +80,17 @@ func TestShortHelpOfRunFitsOneScreen(t *testing.T) {
 }
 
 func TestShortHelpSpellsFlagsAsTheFullHelpDoes(t *testing.T) {
-	full := helpOf(t, "run", "--help")
-	flags := regexp.MustCompile(`(?m)^  (-\w, | {4})--\S+( [A-Z]+)?  `).FindAllString(helpOf(t, "run", "-h"), -1)
-	if len(flags) == 0 {
-		t.Fatal("dlock run -h lists no flag")
-	}
-	for _, flag := range flags {
-		if !strings.Contains(full, flag) {
-			t.Errorf("dlock run --help lacks %q", flag)
+	spelling := regexp.MustCompile(`(?m)^  (-\w, | {4})--\S+( \S+)?  `)
+	for _, c := range Root().Commands() {
+		full := helpOfCommand(t, c, "--help")
+		flags := spelling.FindAllString(helpOfCommand(t, c, "-h"), -1)
+		if len(flags) == 0 && c.HasAvailableLocalFlags() {
+			t.Errorf("%s -h lists no flag", c.CommandPath())
+		}
+		for _, flag := range flags {
+			if !strings.Contains(full, flag) {
+				t.Errorf("%s --help lacks %q", c.CommandPath(), flag)
+			}
 		}
 	}
 }
@@ -72,6 +103,11 @@ func TestHelpListsCommonFlagsFirst(t *testing.T) {
 			t.Errorf("a rare flag comes before --%s", name)
 		}
 	}
+}
+
+func helpOfCommand(t *testing.T, c *cobra.Command, flag string) string {
+	t.Helper()
+	return helpOf(t, append(strings.Fields(c.CommandPath())[1:], flag)...)
 }
 
 func helpOf(t *testing.T, args ...string) string {

@@ -31,11 +31,11 @@ type lockFlags struct {
 }
 
 func (f *lockFlags) addFlags(flags flagSet) {
-	flags.BoolVarP(&f.noWait, "no-wait", "n", false, "fail at once if the lock is busy")
+	flags.BoolVarP(&f.noWait, "no-wait", "n", false, "fail immediately if the lock is busy")
 	flags.VarP(&f.wait, "wait", "w", "wait up to `D` for the lock, such as 30s or 5m (default: no limit)")
-	flags.Var(&f.maxWaiters, "max-waiters", "give up if `N` others already wait for the lock; crashed waiters do not count")
-	flags.BoolVar(&f.replace, "replace", false, "ask the holder of the lock to stop its command; of several such runs, the newest wins")
-	flags.BoolVar(&f.supersede, "supersede", false, "make older waiters with this flag give up, and wait for the holder")
+	flags.Var(&f.maxWaiters, "max-waiters", "give up if `N` others are already waiting for the lock; crashed waiters do not count")
+	flags.BoolVar(&f.replace, "replace", false, "ask the current holder to stop its command; if several runs ask, the newest wins")
+	flags.BoolVar(&f.supersede, "supersede", false, "make older waiters that use this flag give up, but let the holder finish")
 	flags.Var(&f.sequence, "sequence", sequenceUsage)
 	flags.BoolVarP(&f.shared, "shared", "s", false, "share the lock with other --shared holders")
 	flags.BoolVarP(&f.exclusive, "exclusive", "x", false, "exclude all other holders (the default)")
@@ -45,7 +45,7 @@ func (f *lockFlags) addFlags(flags flagSet) {
 	addOutageFlag(flags, outageForLocks)
 	f.busyCode = exitBusy
 	flags.VarP(&f.busyCode, "busy-exit-code", "E", "exit with `N` if the lock is busy")
-	flags.StringVar(&f.reason, "reason", "", "`TEXT` that tells others why you hold the lock (in CI: the job's URL)")
+	flags.StringVar(&f.reason, "reason", "", "`TEXT` that tells others why you hold the lock (default in CI: the job's URL)")
 	hide(flags, "e", func() { flags.BoolVarP(&f.exclusive, "e", "e", false, "") })
 	flags.SetNormalizeFunc(flockSpellings)
 }
@@ -149,7 +149,7 @@ func (f *lockFlags) mode() backend.Mode {
 const defaultGrace = duration(locks.DefaultGrace)
 
 // graceLimit ends the help of --grace.
-const graceLimit = ". After a lost lock, D is at most a third of the TTL ($DLOCK_GRACE)"
+const graceLimit = ". If the lock was lost, D is at most a third of the TTL ($DLOCK_GRACE)"
 
 // checkName refuses an invalid lock name.
 func checkName(name string) error {

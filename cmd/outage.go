@@ -12,8 +12,8 @@ import (
 
 // Help texts of --outage.
 const (
-	outageForLocks  = "survive an outage of the lock service of up to `D`; chooses the TTL"
-	outageForTokens = "keep trying during an outage of the lock service of up to `D`"
+	outageForLocks  = "survive a lock service outage of up to `D`, by choosing a long enough TTL"
+	outageForTokens = "keep retrying through a lock service outage of up to `D`"
 )
 
 func addOutageFlag(flags flagSet, usage string) {

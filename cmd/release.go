@@ -20,20 +20,23 @@ type releaseOptions struct {
 	wait            duration
 }
 
-const releaseExamples = `  dlock release deploy "$token"             release a lock of dlock acquire
+const releaseExamples = `  dlock release deploy "$token"             release a lock that you acquired
   dlock release --force deploy              take the lock away from its holder`
 
-const releaseLong = `Release a lock that dlock acquire has taken. Running steps of dlock run --token
-are stopped first. A lock with --pid can be released on the host of its script,
-which then goes on without the lock. With the token of an inner acquire
---reentrant, release succeeds and leaves the lock to the outer holder.
+const releaseLong = `Release a lock taken with dlock acquire, or use --force to take any lock away
+from its holder.
 
-With --force, take the lock away from its holder. If it has several, add a
-TOKEN: dlock inspect shows it, and its first characters are enough. A lock of
-dlock acquire is free as soon as its steps have been stopped. Any other dlock
-run notices at its next renewal, stops its command within its --grace, and then
-releases the lock. In the same way, dlock acquire --pid stops its script. Use
---wait to wait for that. With --now, the lock is free immediately, so two
+Any steps still running under dlock run --token are stopped first. A lock taken
+with --pid can be released on the host where its script runs, and the script
+then continues without it. If the token came from a nested acquire --reentrant,
+release succeeds but the outer holder keeps the lock.
+
+--force needs a TOKEN only if the lock has several holders. dlock inspect shows
+the tokens, and the first few characters are enough. A lock from dlock acquire
+is free as soon as its steps have stopped. An ordinary dlock run notices at its
+next renewal, stops its command within its --grace and then releases the lock;
+dlock acquire --pid stops its script in the same way. Add --wait to wait until
+that has happened. --now frees the lock immediately, which means that two
 commands may run at the same time.
 
 ` + releaseExitCodes
@@ -63,8 +66,8 @@ func newReleaseCmd(a *app, runF func(*releaseOptions) error) *cobra.Command {
 	}
 	o.token.addFileFlag(c.Flags())
 	addOutageFlag(c.Flags(), outageForTokens)
-	c.Flags().VarP(&o.wait, "wait", "w", "with --force: wait up to `D` until the holder has given up the lock")
-	c.Flags().BoolVar(&o.force, "force", false, "take the lock away from its holder, without TOKEN or with its first characters")
+	c.Flags().VarP(&o.wait, "wait", "w", "with --force: wait up to `D` for the holder to let go")
+	c.Flags().BoolVar(&o.force, "force", false, "take the lock away from its holder; TOKEN is optional, and may be abbreviated")
 	c.Flags().BoolVar(&o.now, "now", false, "with --force: free the lock without waiting for its command to stop (unsafe)")
 	c.Flags().BoolVarP(&o.yes, "yes", "y", false, "with --force: do not ask for confirmation")
 	return c

@@ -17,8 +17,8 @@ type renewOptions struct {
 	json bool
 }
 
-const renewLong = `Extend a lock that dlock acquire has taken. It then expires one TTL from now,
-but never earlier than before.
+const renewLong = `Extend a lock taken with dlock acquire, so that it expires one TTL from now.
+Renewing never shortens the time that is left.
 
 ` + renewExitCodes
 
@@ -26,7 +26,7 @@ func newRenewCmd(a *app, runF func(*renewOptions) error) *cobra.Command {
 	o := &renewOptions{}
 	c := &cobra.Command{
 		Use:     "renew [flags] NAME TOKEN",
-		Short:   "Extend a lock that dlock acquire has taken",
+		Short:   "Extend a lock taken with dlock acquire",
 		Long:    renewLong,
 		Example: `  dlock renew deploy "$token"`,
 		RunE: func(c *cobra.Command, args []string) error {

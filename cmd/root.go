@@ -80,21 +80,15 @@ func Root() *cobra.Command { return newRootCmd(newApp(nil, io.Discard, io.Discar
 const rootExamples = `  dlock run nightly -- ./backup.sh       wait for the lock, then run
   dlock run -n nightly -- ./backup.sh    skip this run if the lock is busy
   dlock inspect                          show all locks and their holders
-
-` + cronExample
-
-const cronExample = `  In the crontab of each host: one run per weekday, and an alarm if it fails.
-  DLOCK_BACKEND_FILE=/etc/dlock/backend
-  0 2 * * 1-5  dlock run --cron '0 2 * * 1-5' --max-run 2h --log $HOME/nightly.log nightly -- /usr/local/bin/backup.sh
-  */5 * * * *  dlock inspect --check --notify https://ntfy.example/ops`
+  dlock help run                         see how to use dlock in a crontab`
 
 const purpose = `dlock runs a command under a named lock. If the lock is lost, dlock stops the
 command before anyone else can get the lock.`
 
 const rootLong = purpose + `
 
-Locks are files of this machine by default. To lock across machines, name a lock
-service with --backend, in $DLOCK_BACKEND, or in the file /etc/dlock/backend.
+By default, locks are files on this machine. To lock across machines, point
+dlock at a lock service with --backend, $DLOCK_BACKEND or /etc/dlock/backend.
 
 ` + runExitCodes
 

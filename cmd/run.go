@@ -17,18 +17,29 @@ import (
 
 const runExamples = `  dlock run nightly -- ./backup.sh          wait for the lock, then run
   dlock run -n nightly -- ./backup.sh       skip this run if the lock is busy
+  dlock run --cron '0 2 * * *' nightly -- ./backup.sh     in each host's crontab
+
   dlock run -w 10m nightly -c 'tar czf /backup/etc.tgz /etc && sync'
 
-` + cronExample
+  # In each host's crontab: one run per weekday, and an alarm if it fails.
+  DLOCK_BACKEND_FILE=/etc/dlock/backend
+  0 2 * * 1-5  dlock run --cron '0 2 * * 1-5' --max-run 2h --log $HOME/nightly.log nightly -- /usr/local/bin/backup.sh
+  */5 * * * *  dlock inspect --check --notify https://ntfy.example/ops`
 
 const runLong = `Take the lock NAME, run COMMAND, and release the lock. If the lock is lost,
-COMMAND is stopped before anyone else can get it. Put dlock's flags before NAME.
+dlock stops COMMAND before anyone else can get it.
 
-With -c, /bin/sh runs the shell command. "dlock exec" is the same as dlock run.
-If dlock is killed, its guard kills COMMAND and then frees the lock.
+Put dlock's flags before NAME. With -c, the command is run by /bin/sh.
+"dlock exec" is another name for dlock run.
 
-Others see the name of the program and your --reason, but no other arguments,
-since these may contain passwords.
+--cron doesn't schedule anything; cron still does. Repeating the schedule tells
+dlock which starts count as the same run, and when a run is overdue.
+
+If dlock itself is killed, a helper process (the guard) kills COMMAND and then
+frees the lock.
+
+Anyone who inspects the lock sees the program's name and your --reason. They
+don't see its arguments, because those may contain passwords.
 
 ` + runExitCodes
 
@@ -40,8 +51,6 @@ func newRunCmd(a *app, runF func(*runOptions) error) *cobra.Command {
 		Short:   "Run a command under a lock",
 		Long:    runLong,
 		Example: runExamples,
-
-		Annotations: map[string]string{shortHelp: runShortHelp},
 		RunE: func(c *cobra.Command, args []string) error {
 			err := o.parse(c.Flags(), args)
 			if err == nil && runF != nil {

@@ -30,14 +30,14 @@ type oncePerFlags struct {
 
 func (f *oncePerFlags) addFlags(c *cobra.Command) {
 	flags := c.Flags()
-	flags.StringArrayVar(&f.crons, "cron", nil, "run on only one host at each time of the cron schedule `EXPR`. Waits only seconds for a busy lock, unless you add --wait")
-	flags.Var(&f.maxLate, "max-late", "with --cron: report the job as missed if it has not started `D` after its time, plus --wait (default "+text.Exact(defaultMaxLate)+")")
-	flags.StringVar(&f.period, "once-per", "", "run once per `PERIOD` on all hosts together, and skip other starts: hour, day, week or month. "+
-		"A duration counts from the last start, less 10 %: 1h allows a run after 54m")
-	flags.StringVar(&f.zone, "time-zone", "", "`ZONE` of --cron or --once-per, such as Europe/Berlin (default: $TZ or that of this host; with --aligned, UTC)")
+	flags.StringArrayVar(&f.crons, "cron", nil, "run on just one host each time schedule `EXPR` is due. Waits only a few seconds for a busy lock, unless you add --wait")
+	flags.Var(&f.maxLate, "max-late", "with --cron: report the job as missed if it has not started `D` after its scheduled time, plus --wait (default "+text.Exact(defaultMaxLate)+")")
+	flags.StringVar(&f.period, "once-per", "", "run once per `PERIOD` (hour, day, week or month) across all hosts, and skip other starts. "+
+		"A duration counts from the last start, minus 10%, so 1h allows a run after 54m")
+	flags.StringVar(&f.zone, "time-zone", "", "time `ZONE` for --cron or --once-per, such as Europe/Berlin (default: $TZ or this host's zone; with --aligned, UTC)")
 	flags.BoolVar(&f.aligned, "aligned", false, "with a duration for --once-per: use fixed windows, counted from the Unix epoch")
-	flags.Var(&f.offset, "period-offset", "begin each calendar or aligned period later by `D`; with 12h, a day begins at noon")
-	flags.BoolVar(&f.options.RetryFailed, "retry-failed", false, "with --cron or --once-per: run again if the run has failed, crashed or was stopped")
+	flags.Var(&f.offset, "period-offset", "begin each calendar or aligned period `D` later; with 12h, a day begins at noon")
+	flags.BoolVar(&f.options.RetryFailed, "retry-failed", false, "with --cron or --once-per: retry a failed run (including one that crashed or was stopped)")
 	completeValues(c, "cron", "@hourly", "@daily", "@weekly", "@monthly", "@yearly")
 	completeValues(c, "once-per", "hour", "day", "week", "month")
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/dlock/dlock/internal/locks/schedule"
 )
 
-const sequenceUsage = "never start after a higher number has started. `N` grows with each version, such as a pipeline's ID"
+const sequenceUsage = "do not start if a run with a higher `N` has already started. Use a number that grows with each version, such as a pipeline ID"
 
 // sequenceFlag is the value of --sequence.
 type sequenceFlag string

@@ -24,10 +24,10 @@ type settings struct {
 }
 
 func addSettingFlags(flags flagSet) {
-	flags.StringP("backend", "b", "", "`URL` of the lock service: file:///DIR, redis://HOST, … (default: local files; $DLOCK_BACKEND)")
+	flags.StringP("backend", "b", "", "lock service `URL`, such as redis://HOST (or file:///DIR; default: local files; $DLOCK_BACKEND)")
 	flags.String("backend-file", "", "read that URL from `FILE` ($DLOCK_BACKEND_FILE)")
-	flags.String("namespace", "", "put `PREFIX` before all lock names ($DLOCK_NAMESPACE). If you leave it out, dlock uses \"dlock\", "+
-		"except on files, on Kubernetes, and if the URL has a prefix")
+	flags.String("namespace", "", "add `PREFIX` to all lock names ($DLOCK_NAMESPACE). The default is \"dlock\", "+
+		"except on files, on Kubernetes, and when the URL has its own prefix")
 	flags.BoolP("quiet", "q", false, "print errors only, and nothing if the lock is busy ($DLOCK_QUIET)")
 	flags.BoolP("verbose", "v", false, "report progress, even without a terminal")
 	flags.String("log-format", "text", "`FORMAT` of messages: text or json ($DLOCK_LOG_FORMAT)")

@@ -26,7 +26,7 @@ type stopFlags struct {
 func (f *stopFlags) addFlags(c *cobra.Command, prefix, job string) {
 	c.Flags().Var(&f.mode, "kill-mode", prefix+"which processes get signals. `MODE` is all for the whole job, or mixed for "+job+
 		" first and the others after it has ended ($DLOCK_KILL_MODE)")
-	c.Flags().Var(&f.signal, "stop-signal", prefix+"to stop "+job+", send `SIG` in place of SIGTERM ($DLOCK_STOP_SIGNAL)")
+	c.Flags().Var(&f.signal, "stop-signal", prefix+"to stop "+job+", send `SIG` instead of SIGTERM ($DLOCK_STOP_SIGNAL)")
 	completeValues(c, "kill-mode", killModes[:]...)
 	completeValues(c, "stop-signal", "TERM", "INT", "QUIT", "HUP", "USR1", "USR2", "WINCH")
 }

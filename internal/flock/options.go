@@ -66,7 +66,7 @@ func Options() []Option {
 			turnOn: func(c *commandLine) { c.closeFile = true }},
 		{Letters: "F", Names: []string{"no-fork"}, Usage: "replace this process with COMMAND",
 			turnOn: func(c *commandLine) { c.noFork = true }},
-		{Names: []string{"fd"}, Usage: "lock the open `DESCRIPTOR` in place of PATH", yields: true,
+		{Names: []string{"fd"}, Usage: "lock the open `DESCRIPTOR` instead of PATH", yields: true,
 			set: (*commandLine).setDescriptor},
 		{Letters: "c", Names: []string{"command"}, Usage: "after PATH or with --fd: let $SHELL run `TEXT`", yields: true,
 			set: (*commandLine).setShellCommand},
