@@ -1,8 +1,7 @@
 package main
 
 import (
-	"bytes"
-	_ "embed"
+	"embed"
 	"fmt"
 	"slices"
 	"strings"
@@ -14,32 +13,35 @@ import (
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/services"
 	"github.com/dlock/dlock/cmd"
+	"github.com/dlock/dlock/internal/flaggroup"
 	"github.com/dlock/dlock/internal/limited"
 )
 
 const referencePage = "docs/reference.md"
 
-//go:embed reference.tmpl
-var referenceTemplate string
+// topics has a template for each section of the reference. page.tmpl puts them in order.
+//
+//go:embed reference/*.tmpl
+var topics embed.FS
 
-// reference renders the reference page. The template has what the code cannot tell.
+// reference renders the reference page. The templates have what the code cannot tell.
 func reference() ([]byte, error) {
-	t, err := template.New(referencePage).Funcs(template.FuncMap{
+	t, err := template.New("page.tmpl").Funcs(template.FuncMap{
 		"flags": flagTable, "command": commandSection, "parameters": parameters,
 		"mib": func(bytes int) string { return fmt.Sprint(bytes>>20, " MiB") },
-	}).Parse(referenceTemplate)
+	}).ParseFS(topics, "reference/*.tmpl")
 	if err != nil {
 		return nil, err
 	}
-	var page bytes.Buffer
+	var page strings.Builder
 	err = t.Execute(&page, map[string]any{
 		"Root": cmd.Root(), "MaxName": backend.MaxName, "MaxDays": backend.MaxTTL.Hours() / 24,
 		"SmallFile": limited.SmallFile, "ConfigFile": limited.ConfigFile, "Record": limited.Record,
 	})
-	return page.Bytes(), err
+	return []byte(withContents(page.String())), err
 }
 
-// commandSection describes a command: its forms, flags and exit codes.
+// commandSection describes a command: its forms, its flags and the notes on them.
 func commandSection(c *cobra.Command) string {
 	section := fmt.Sprintf("### %s\n\n%s.\n\n```text\n%s\n```\n", c.CommandPath(), c.Short, strings.ReplaceAll(c.UseLine(), "\n  ", "\n"))
 	if c.HasAvailableLocalFlags() {
@@ -48,28 +50,32 @@ func commandSection(c *cobra.Command) string {
 	if notes := flagNotes(c); notes != "" {
 		section += "\n" + notes
 	}
-	if _, codes, ok := strings.Cut(c.Long, "Exit codes:\n"); ok {
-		section += "\n```text\nExit codes:\n" + strings.TrimRight(codes, "\n") + "\n```\n"
-	}
 	return section
 }
 
+// flagTable lists flags in the groups and the order of the help.
 func flagTable(flags *pflag.FlagSet) string {
 	var table strings.Builder
 	table.WriteString("| flag | meaning |\n| --- | --- |\n")
-	cell := strings.NewReplacer("|", `\|`, "\n", " ", "$", `\$`).Replace
-	flags.VisitAll(func(f *pflag.Flag) {
-		if f.Hidden {
-			return
+	for _, group := range flaggroup.Of(flags.Lookup) {
+		if group.Title != flaggroup.Main {
+			fmt.Fprintf(&table, "| **%s** | |\n", group.Title)
 		}
-		value, usage := usageWithDefault(f)
-		name := "`" + strings.TrimSpace("--"+f.Name+" "+value) + "`"
-		if f.Shorthand != "" {
-			name = "`-" + f.Shorthand + "`, " + name
+		for _, f := range group.Flags {
+			table.WriteString(flagRow(f))
 		}
-		fmt.Fprintf(&table, "| %s | %s |\n", cell(name), cell(usage))
-	})
+	}
 	return table.String()
+}
+
+func flagRow(f *pflag.Flag) string {
+	value, usage := usageWithDefault(f)
+	name := "`" + strings.TrimSpace("--"+f.Name+" "+value) + "`"
+	if f.Shorthand != "" {
+		name = "`-" + f.Shorthand + "`, " + name
+	}
+	cell := strings.NewReplacer("|", `\|`, "\n", " ", "$", `\$`).Replace
+	return fmt.Sprintf("| %s | %s |\n", cell(name), cell(usage))
 }
 
 // parameters lists the parameters that a URL accepts. Each service names them when it refuses an unknown one.

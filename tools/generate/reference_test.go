@@ -18,7 +18,7 @@ func TestReferenceIsComplete(t *testing.T) {
 	page := readText(t, referencePage)
 	want := func(kind, name, page string) {
 		if !regexp.MustCompile("[`.]" + regexp.QuoteMeta(name) + "[` .:[]").MatchString(page) {
-			t.Errorf("%s lacks the %s %s; edit tools/generate/reference.tmpl, and run: go generate", referencePage, kind, name)
+			t.Errorf("%s lacks the %s %s; edit a template in tools/generate/reference, and run: go generate", referencePage, kind, name)
 		}
 	}
 	root := cmd.Root()
@@ -37,6 +37,45 @@ func TestReferenceIsComplete(t *testing.T) {
 	printed = append(printed, "bench", "cmd/internal/show", "cmd/internal/job", "cmd/internal/ui", "backend/check.go")
 	for name := range inSource(t, `json:"(\w+)`, printed...) {
 		want("JSON field", name, page)
+	}
+}
+
+func TestReferenceHasTheExitCodesOfTheHelp(t *testing.T) {
+	page := readText(t, referencePage)
+	for _, c := range cmd.Root().Commands() {
+		_, codes, _ := strings.Cut(c.Long, "Exit codes:\n")
+		for _, m := range regexp.MustCompile(`(?m)^  (\d+) `).FindAllStringSubmatch(codes, -1) {
+			row := regexp.MustCompile(`(?m)^\| ` + m[1] + ` \| (any command|[^|]*\b` + c.Name() + `\b)`)
+			if !row.MatchString(page) {
+				t.Errorf("exit-codes.tmpl lacks code %s of %s", m[1], c.CommandPath())
+			}
+		}
+	}
+}
+
+func TestContentsLinkEveryTopicAndCommand(t *testing.T) {
+	contents, _, _ := strings.Cut(readText(t, referencePage), "\n## ")
+	templates, err := topics.ReadDir("reference")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, want := strings.Count(contents, "\n- ["), len(templates)-1; got != want {
+		t.Errorf("%d sections for %d topics; include each template in page.tmpl", got, want)
+	}
+	for _, c := range cmd.Root().Commands() {
+		if link := "  - [" + c.CommandPath() + "](#" + pageName(c) + ")"; !strings.Contains(contents, link) {
+			t.Errorf("the contents lack %s", link)
+		}
+	}
+}
+
+func TestReferenceListsFlagsAsTheHelpDoes(t *testing.T) {
+	_, rest, _ := strings.Cut(readText(t, referencePage), "### dlock run\n")
+	for _, cell := range []string{"**Waiting**", "`--no-wait`", "**Periodic jobs**", "`--cron EXPR`", "**Advanced**", "`--aligned`"} {
+		var found bool
+		if _, rest, found = strings.Cut(rest, cell+" |"); !found {
+			t.Fatalf("%s is missing, or comes too early", cell)
+		}
 	}
 }
 
