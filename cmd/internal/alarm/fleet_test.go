@@ -170,13 +170,31 @@ type fakeStore struct {
 	text             json.RawMessage
 	expires          time.Time
 	swapErr, lockErr error
+	locks, writes    int
 }
 
 func (s *fakeStore) Lock(context.Context) (func(), error) {
 	if s == &s.fleet.shared && s.fleet.down {
 		return nil, backend.ErrUnavailable
 	}
+	s.locks++
 	return func() {}, s.lockErr
+}
+
+func (s *fakeStore) Peek(ctx context.Context) (schedule.Alarms, error) {
+	if s.fleet.down {
+		return schedule.Alarms{}, backend.ErrUnavailable
+	}
+	return s.Load(ctx)
+}
+
+// Rewrite also fails with lockErr, which stands for a service that refuses every write.
+func (s *fakeStore) Rewrite(ctx context.Context, read schedule.Alarms) error {
+	if s.lockErr != nil {
+		return s.lockErr
+	}
+	_, err := s.Swap(ctx, read.Text, read.Text)
+	return err
 }
 
 func (s *fakeStore) Load(context.Context) (schedule.Alarms, error) {
@@ -196,6 +214,7 @@ func (s *fakeStore) Swap(_ context.Context, old, text json.RawMessage) (bool, er
 	case !bytes.Equal(old, s.text):
 		return false, nil
 	}
+	s.writes++
 	s.text = text
 	s.expires = time.Now().Add(schedule.AlarmLifetime)
 	s.fleet.step()

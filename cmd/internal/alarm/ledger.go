@@ -12,6 +12,8 @@ type Store interface {
 	Lock(context.Context) (unlock func(), err error)
 	Load(context.Context) (schedule.Alarms, error)
 	Swap(ctx context.Context, old, text json.RawMessage) (bool, error)
+	Peek(context.Context) (schedule.Alarms, error)
+	Rewrite(context.Context, schedule.Alarms) error
 }
 
 // ledger is a memory during the turn of this check.

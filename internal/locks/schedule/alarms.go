@@ -39,12 +39,21 @@ func IsAlarmLock(name string) bool {
 type Alarms struct {
 	Text json.RawMessage // nil if nothing is stored
 	Now  time.Time       // on the clock of the service
+
+	whole backend.PeriodRecord
 }
 
 // LoadAlarms reads the record with a single try.
 func LoadAlarms(ctx context.Context, store backend.PeriodStore, name string) (Alarms, error) {
 	stored, rec, err := place{store, name}.load(ctx)
-	return Alarms{rec.Alarms, stored.Now}, err
+	return Alarms{rec.Alarms, stored.Now, stored}, err
+}
+
+// RewriteAlarms stores the very bytes that LoadAlarms has read, with a single try. SwapAlarms compares texts and not
+// versions, so no other check takes this for a change. A conflict is no error: it also shows that the service accepts writes.
+func RewriteAlarms(ctx context.Context, store backend.PeriodStore, name string, read Alarms) error {
+	_, err := store.SwapPeriod(ctx, name, read.whole, read.whole.Text, AlarmLifetime)
+	return err
 }
 
 // SwapAlarms stores text with a single try. It reports false if another check has replaced old. A try whose answer was lost

@@ -1,0 +1,31 @@
+package locks
+
+import (
+	"context"
+
+	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/held"
+	"github.com/dlock/dlock/internal/locks/schedule"
+)
+
+// Peek is Load with a single try, for a check that hopes to do without the lock. Waiting out an outage is left to Lock.
+func (a AlarmStore) Peek(ctx context.Context) (schedule.Alarms, error) {
+	store, ok := a.service.b.(backend.PeriodStore)
+	if !ok {
+		return schedule.Alarms{}, errNoAlarms
+	}
+	ctx, cancel := context.WithTimeout(ctx, a.service.forToken().first)
+	defer cancel()
+	return held.Await(ctx, overtime, func() (schedule.Alarms, error) { return schedule.LoadAlarms(ctx, store, a.name) })
+}
+
+// Rewrite stores what Peek has read once more, also with a single try. It needs no lock.
+func (a AlarmStore) Rewrite(ctx context.Context, read schedule.Alarms) error {
+	store, ok := a.service.b.(backend.PeriodStore)
+	if !ok {
+		return errNoAlarms
+	}
+	ctx, cancel := context.WithTimeout(ctx, a.service.forToken().first)
+	defer cancel()
+	return await(ctx, overtime, func(ctx context.Context) error { return schedule.RewriteAlarms(ctx, store, a.name, read) })
+}
