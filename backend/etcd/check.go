@@ -96,22 +96,41 @@ func (b *Backend) checkSpace(ctx context.Context, s serverStatus) backend.Check 
 	return backend.Good(check, "the database uses %.1f of %.1f MiB", size, quota)
 }
 
-// manyRevisions is the length of a history that should have been compacted. A new server has had no reason yet.
-const manyRevisions = 1000
+// regularCompactions is more than anyone does by hand while a server runs.
+const regularCompactions = 10
 
-// checkCompaction asks for the first revision. By default etcd keeps all, and each run adds at least two.
+// checkCompaction looks for evidence that old revisions are removed regularly. By default etcd keeps all, and each run adds
+// at least two. A compacted history proves nothing, since that is also how a full server is repaired.
 func (b *Backend) checkCompaction(ctx context.Context) backend.Check {
-	const check, hint = "compaction", "start etcd with --auto-compaction-retention=1h"
-	r, err := b.txn(ctx, txn{Success: []object{{"request_range": one(b.opts.directory() + runsSuffix + "/").with(object{"revision": 1})}}})
-	switch {
-	case is(err, "has been compacted"):
-		return backend.Good(check, "old revisions have been compacted")
-	case err != nil:
-		return backend.Problem(check, backend.Warn, hint, "the history cannot be read: %v", err)
-	case r.Revision >= manyRevisions:
-		return backend.Problem(check, backend.Warn, hint, "%d revisions were never compacted: the database grows with each run until it is full", r.Revision)
+	const check = "compaction"
+	var public struct{ Cmdline []string }
+	_ = json.Unmarshal(b.page(ctx, "/debug/vars"), &public) // without the page, there is no evidence
+	if enablesCompaction(public.Cmdline) {
+		return backend.Good(check, "the server runs with --auto-compaction-retention")
 	}
-	return backend.Good(check, "never compacted so far, with only %d revisions", r.Revision)
+	count := metric(b.page(ctx, "/metrics"), "etcd_debugging_mvcc_db_compaction_total_duration_milliseconds_count")
+	if count >= regularCompactions {
+		return backend.Good(check, "the server has compacted its history %.0f times since it started", count)
+	}
+	return backend.Problem(check, backend.Warn, "unless its configuration already does so, "+compactionHint,
+		"cannot tell whether auto-compaction is on; without it, the database grows with each run until it is full")
+}
+
+// enablesCompaction reads the command line of a server. With a configuration file, etcd ignores its other flags.
+func enablesCompaction(args []string) (enabled bool) {
+	for i, arg := range args {
+		name, value, joined := strings.Cut(strings.TrimLeft(arg, "-"), "=")
+		if !joined && i+1 < len(args) {
+			value = args[i+1]
+		}
+		switch name {
+		case "config-file":
+			return false
+		case "auto-compaction-retention":
+			enabled = strings.ContainsAny(value, "123456789")
+		}
+	}
+	return enabled
 }
 
 func checkServers(voters, named int) backend.Check {

@@ -30,7 +30,9 @@ func (b *Backend) unproven() error {
 
 const (
 	noSpace     = "database space exceeded"
-	noSpaceHint = "free space with etcdctl compact REVISION, etcdctl defrag and etcdctl alarm disarm"
+	noSpaceHint = "free space with etcdctl compact REVISION, etcdctl defrag and etcdctl alarm disarm, then " + compactionHint
+
+	compactionHint = "start etcd with --auto-compaction-retention=1h"
 )
 
 // answerError is an error that etcd has sent, in its own words.

@@ -54,17 +54,28 @@ func TestDataOfOtherReleases(t *testing.T) {
 	}
 }
 
+func TestCompactionNeedsEvidence(t *testing.T) {
+	t.Parallel()
+	server := etcdtest.Start(t, "--auto-compaction-retention=0")
+	b := open(t, server.URL()+"/x")
+	for i := range 10 {
+		if i < 2 { // a new server, and one that was compacted by hand
+			backendtest.Finds(t, b, time.Minute, backend.Warn, "compaction", "cannot tell")
+		}
+		server.Post("kv/put", object{"key": []byte("y")})
+		server.Post("kv/compaction", object{"revision": i + 2, "physical": true})
+	}
+	backendtest.Finds(t, b, time.Minute, backend.OK, "compaction", "10 times")
+
+	automatic := etcdtest.Start(t, "--auto-compaction-retention", "1h")
+	backendtest.Finds(t, open(t, automatic.URL()+"/x"), time.Minute, backend.OK, "compaction", "runs with --auto-compaction")
+}
+
 func TestDatabaseGrows(t *testing.T) {
 	t.Parallel()
 	server := etcdtest.Start(t, "--quota-backend-bytes", "1048576")
 	b := open(t, server.URL()+"/x")
 	backendtest.Finds(t, b, time.Minute, backend.OK, "space", "of 1.0 MiB")
-	for range 1000 {
-		server.Post("kv/put", object{"key": []byte("y")})
-	}
-	backendtest.Finds(t, b, time.Minute, backend.Warn, "compaction", "never compacted")
-	server.Post("kv/compaction", object{"revision": 1000})
-	backendtest.Finds(t, b, time.Minute, backend.OK, "compaction", "have been compacted")
 
 	h := backendtest.MustAcquire(t, b, request("j"))
 	fill := server.Ctl("put", "y")
@@ -73,7 +84,7 @@ func TestDatabaseGrows(t *testing.T) {
 		t.Fatalf("etcdctl put: %s", out)
 	}
 	backendtest.Finds(t, b, time.Minute, backend.Fail, "space", "is full")
-	if err := h.Release(t.Context(), &backend.Result{}); err == nil || !strings.Contains(err.Error(), "alarm disarm") || len(queue(t, server, "j")) > 0 {
+	if err := h.Release(t.Context(), &backend.Result{}); err == nil || !strings.Contains(err.Error(), "alarm disarm, then start etcd with --auto-compaction") || len(queue(t, server, "j")) > 0 {
 		t.Errorf("release: %v; want the cause, and a free lock", err)
 	}
 }
