@@ -92,6 +92,9 @@ func (c *acquisition) try(ctx context.Context) (backend.Hold, error) {
 	if isBusy || err == nil { // only now is it certain that the record was not outdated
 		c.seen = seen
 	}
+	if isBusy && c.req.NoWait && !c.failed { // at most it has lost a race, so Withdraw has nothing to write
+		c.stored = false
+	}
 	switch {
 	case err == nil:
 		h := &engineHold{engine: c.engine, name: c.req.Name}
