@@ -1,0 +1,101 @@
+package testscripts
+
+import (
+	"fmt"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// blocksBelow returns the commands of each block in the section with a heading, after the block's variables.
+func blocksBelow(t *testing.T, page, heading string) (scripts []string) {
+	t.Helper()
+	for _, b := range codeBlocks(read(t, page)) {
+		if b.language != "text" && strings.Contains(b.prose, "# "+heading+" ") {
+			scripts = append(scripts, b.exports()+strings.Join(commandLines(b.language, b.text), "\n")+"\n")
+		}
+	}
+	if len(scripts) == 0 {
+		t.Fatalf("%s has no block below %q", page, heading)
+	}
+	return scripts
+}
+
+// meanwhile puts commands where a recipe has a comment that stands for the user's work.
+func meanwhile(t *testing.T, recipe, commands string) string {
+	t.Helper()
+	comment := regexp.MustCompile(`(?m)^# .*$`)
+	if !comment.MatchString(recipe) {
+		t.Fatalf("no comment in:\n%s", recipe)
+	}
+	return comment.ReplaceAllLiteralString(recipe, commands)
+}
+
+// expectBusy returns a script that fails unless the command finds its lock busy.
+func expectBusy(command string) string {
+	return fmt.Sprintf("code=0; %s || code=$?; [ $code = 75 ]\n", command)
+}
+
+func TestRecipePausesSeveralJobs(t *testing.T) {
+	t.Parallel()
+	const first, second = "dlock run -n nightly true", "dlock run -n report true"
+	dir := standIns(t)
+	recipe := blockBelow(t, "../docs/cron.md", "Pause several jobs")
+	paste(t, dir, dir, meanwhile(t, recipe, expectBusy(first)+expectBusy(second))+first+"\n"+second)
+}
+
+func TestRecipePausesAllJobs(t *testing.T) {
+	t.Parallel()
+	dir := standInsThatRun(t, `: >"$DLOCK_NAME.ran"`)
+	blocks := blocksBelow(t, "../docs/cron.md", "Pause all jobs at once")
+	crontab, pause := withServices(t, dir, blocks[0]), blocks[1]
+	var refused strings.Builder
+	for _, job := range submatches(crontab, `(?m)^(dlock .*)`) {
+		refused.WriteString(expectBusy(job))
+	}
+	paste(t, dir, dir, meanwhile(t, pause, refused.String())+crontab+"ls nightly.ran report.ran")
+}
+
+// TestRecipeReplacesFlock checks that the jobs which shared a lock file hold a common lock after the conversion.
+func TestRecipeReplacesFlock(t *testing.T) {
+	t.Parallel()
+	dir := standInsThatRun(t, `if dlock inspect --quiet shop-db; then echo "$DLOCK_NAME" >>"$TRACE"; fi`)
+	crontab := withServices(t, dir, blocksBelow(t, "../docs/cron.md", "Convert an existing crontab")[0])
+	paste(t, dir, dir, "export TRACE=\"$PWD/trace\"\n"+crontab)
+	if got := read(t, filepath.Join(dir, "trace")); got != "backup\nrestore\n" {
+		t.Errorf("the common lock was held by %q", got)
+	}
+}
+
+func TestRecipeHoldsBuildsBackAfterRollback(t *testing.T) {
+	t.Parallel()
+	const page = "../docs/ci.md"
+	dir := standInsThatRun(t, `echo "${2:-v$CI_PIPELINE_ID}" >>deployed`)
+	build := strings.TrimSpace(blockBelow(t, page, "Deploy only the newest version"))
+	impatient := "CI_PIPELINE_ID=43; " + strings.Replace(build, "dlock run", "dlock run --wait 0.5", 1)
+	rollback := meanwhile(t, blockBelow(t, page, "Roll back"), expectBusy(impatient))
+	paste(t, dir, dir, build+"\n"+rollback+"CI_PIPELINE_ID=44; "+build)
+	if got := read(t, filepath.Join(dir, "deployed")); got != "v42\nv41\nv44\n" {
+		t.Errorf("deployed %q", got)
+	}
+}
+
+func TestRecipeLeavesBuildHelperRunning(t *testing.T) {
+	t.Parallel()
+	dir := standInsThatRun(t, `(sleep 300; : >waited) >/dev/null 2>&1 & echo $$ >group; exit 3`)
+	build := withServices(t, dir, blockBelow(t, "../docs/scripts.md", "Builds that leave helpers running"))
+	paste(t, dir, dir, "code=0; "+strings.TrimSpace(build)+` || code=$?
+		[ ! -e waited ]
+		kill -s KILL -- "-$(cat group)"
+		[ $code = 3 ]`)
+}
+
+func TestInstallPageNamesGoVersion(t *testing.T) {
+	want := printed(t, "../go.mod", `(?m)^go (\S+)`)
+	got := submatches(read(t, "../docs/install.md"), `Go (\S+) or later`)
+	if !slices.Equal(slices.Compact(got), []string{want}) {
+		t.Errorf("install.md asks for Go %q, but go.mod for %s", got, want)
+	}
+}
