@@ -53,12 +53,18 @@ func isMissing(path string) bool {
 	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, unix.ENOTDIR)
 }
 
-// mayCreate reports whether this user may create a missing directory, at least outside of a read-only sandbox.
-// If the sandbox hides the home directory, other jobs may have their locks there, so the answer is also true.
-func mayCreate(path string) bool {
+// nearestExisting returns path, or the closest of its parents that exists.
+func nearestExisting(path string) string {
 	for isMissing(path) {
 		path = filepath.Dir(path)
 	}
+	return path
+}
+
+// mayCreate reports whether this user may create a missing directory, at least outside of a read-only sandbox.
+// If the sandbox hides the home directory, other jobs may have their locks there, so the answer is also true.
+func mayCreate(path string) bool {
+	path = nearestExisting(path)
 	var st unix.Stat_t
 	return unix.Stat(path, &st) != nil || int(st.Uid) == os.Geteuid() || unix.Access(path, unix.W_OK|unix.X_OK) == nil ||
 		hidesFiles(path)

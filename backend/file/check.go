@@ -31,7 +31,15 @@ func (b *Backend) Check(context.Context, time.Duration) []backend.Check {
 		return []backend.Check{backend.Problem("file system", backend.Fail, "see the kernel's log", "%v", err)}
 	}
 	kind := kindResult(refuseNetwork(d.fd(), b.opts.Dir), b.opts.Network, d.privateTo())
-	return []backend.Check{kind, checkPermissions(d), checkSpace(&st)}
+	if mount := d.unreliableMount(); mount != "" {
+		r := mountRisk(b.opts.Dir, mount)
+		kind = backend.Problem(kind.Name, backend.Warn, r.remedy, "%s", r.what)
+	}
+	checks := []backend.Check{kind, checkPermissions(d), checkSpace(&st)}
+	if r := b.opts.homeRisk; r.what != "" {
+		checks = append(checks, backend.Problem("directory", backend.Warn, r.remedy, "%s", r.what))
+	}
+	return checks
 }
 
 // kindResult says whether all jobs that use a directory's path exclude each other. The error is not nil for a network file

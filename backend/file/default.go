@@ -1,11 +1,7 @@
 package file
 
 import (
-	"bytes"
-	"fmt"
 	"os"
-	"os/exec"
-	"os/user"
 	"path/filepath"
 	"strconv"
 )
@@ -21,7 +17,7 @@ func Default() (Options, error) {
 	if os.Geteuid() == 0 {
 		return Options{Dir: systemDir, Perm: 0o755, Implicit: true}, nil // users may see which names root uses
 	}
-	home, err := homeDir(os.Geteuid())
+	home, homeRisk, err := homeDir(os.Geteuid())
 	if err != nil {
 		return Options{}, failed("default lock directory", err)
 	}
@@ -31,22 +27,7 @@ func Default() (Options, error) {
 			return Options{}, unavailable("default lock directory: this user cannot write to %s, and %v; name a directory with --backend file:///dir", home, err)
 		}
 	}
-	return Options{Dir: dir, Implicit: true}, nil
-}
-
-// homeDir returns the home directory from the password database. It ignores the environment, since a job
-// must use the same directory under cron, in a shell and with sudo.
-func homeDir(uid int) (string, error) {
-	id := strconv.Itoa(uid)
-	if u, err := user.LookupId(id); err == nil && filepath.IsAbs(u.HomeDir) {
-		return u.HomeDir, nil
-	}
-	// A static binary reads only /etc/passwd. getent also asks directory services.
-	out, err := exec.Command("getent", "passwd", id).Output()
-	if fields := bytes.Split(bytes.TrimSpace(out), []byte(":")); err == nil && len(fields) >= 6 && filepath.IsAbs(string(fields[5])) {
-		return string(fields[5]), nil
-	}
-	return "", fmt.Errorf("user id %d has no home directory in the password database; name a directory with --backend file:///dir", uid)
+	return Options{Dir: dir, Implicit: true, homeRisk: homeRisk}, nil
 }
 
 // Elsewhere returns the path of the lock file with the same name in the other default directory: that of
@@ -62,7 +43,7 @@ func (b *Backend) Elsewhere(name string) string {
 		if err != nil || uid == 0 {
 			return ""
 		}
-		home, err := homeDir(uid)
+		home, _, err := homeDir(uid)
 		if err != nil {
 			return ""
 		}

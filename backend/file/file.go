@@ -22,6 +22,7 @@ package file
 import (
 	"os"
 	"path/filepath"
+	"sync"
 	"time"
 
 	"github.com/dlock/dlock/backend"
@@ -37,13 +38,17 @@ type Options struct {
 	Implicit  bool        // Dir is the default, since no backend was configured
 	Perm      os.FileMode // permissions of a new Dir, 0700 if 0
 
-	Note func(msg string) // prints what a person should know, or nil
+	Note  func(msg string) // prints what a person should know, or nil
+	Alert func(msg string) // prints why the locks may not exclude all jobs, or nil
+
+	homeRisk risk // of the default directory
 }
 
 // Backend is a directory of locks. Each operation opens and closes the files that it needs.
 type Backend struct {
-	opts  Options
-	calls pending.Calls
+	opts   Options
+	calls  pending.Calls
+	warned sync.Once
 }
 
 var _ backend.Backend = (*Backend)(nil)
@@ -61,6 +66,7 @@ func Open(raw string, s backend.Settings) (backend.Backend, error) {
 		return nil, err
 	}
 	opts.Namespace, opts.Note = s.Namespace, s.Note
+	opts.Alert = s.Alert
 	return New(opts), nil
 }
 
@@ -93,9 +99,12 @@ func (b *Backend) Limits() backend.Limits {
 
 // networkError refuses a directory on this kind of network file system.
 func networkError(dir, kind string) error {
-	accepting := text.ShellQuote(backend.Address{Scheme: "file", Path: dir}.String() + "?network=ok")
 	return unavailable("lock directory: %s is on a network file system (%s), where two hosts may run the job at once; "+
-		"name a local directory with --backend file:///dir, or accept that with --backend %s", dir, kind, accepting)
+		"name a local directory with --backend file:///dir, or accept that with %s", dir, kind, acceptingFlag(dir))
+}
+
+func acceptingFlag(dir string) string {
+	return "--backend " + text.ShellQuote(backend.Address{Scheme: "file", Path: dir}.String()+"?network=ok")
 }
 
 var _ backend.Locator = (*Backend)(nil)

@@ -70,6 +70,9 @@ func (b *Backend) openLock(name string, create bool) (*lock, error) {
 		return nil, err
 	}
 	b.keepFromCleaner(d)
+	if create {
+		b.warned.Do(func() { b.warnOfRisks(d.unreliableMount()) })
+	}
 	l := &lock{name: name, namespace: b.opts.Namespace, base: baseName(b.opts.Namespace, name), dir: d}
 	if l.state, err = d.openSub(l.base+stateSuffix, create); err != nil {
 		d.Close()

@@ -25,3 +25,6 @@ func hidesFiles(string) bool { return false }
 
 // privateTo returns "", since this system does not tell.
 func (d *dir) privateTo() string { return "" }
+
+// unreliableMount returns "", since the known ones exist only on Linux.
+func (d *dir) unreliableMount() string { return "" }

@@ -27,6 +27,22 @@ var networkFS = map[uint32]string{
 	0x20030528: "pvfs2",
 }
 
+// unreliableFS lists file systems on which flock(2) may admit two holders, depending on their version and settings. They
+// only cause a warning, because refusing them would stop jobs that run there today.
+var unreliableFS = map[uint32]string{
+	0x6A656A63: "a Docker Desktop bind mount",
+	0x19830326: "BeeGFS",
+}
+
+// unreliableMount names the file system of d if it is one of these, and returns "" otherwise.
+func (d *dir) unreliableMount() string {
+	var st unix.Statfs_t
+	if unix.Fstatfs(d.fd(), &st) != nil {
+		return ""
+	}
+	return unreliableFS[uint32(st.Type)]
+}
+
 // refuseNetwork returns an error if the open directory is on a network file system.
 func refuseNetwork(fd int, path string) error {
 	var st unix.Statfs_t

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os/user"
 	"strconv"
 	"strings"
 	"syscall"
@@ -17,6 +16,7 @@ import (
 	"github.com/go-sql-driver/mysql"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/passwd"
 )
 
 // idleLimit is how long the server keeps a silent connection, unless a holder asks for more. If a
@@ -45,7 +45,7 @@ func (b *Backend) config() *mysql.Config {
 	c, login := mysql.NewConfig(), b.login.Load()
 	c.User, c.Passwd, c.DBName, c.TLS = login.Username, login.Password, b.opts.Database, login.TLS
 	if c.User == "" {
-		c.User = loginName()
+		c.User = passwd.LoginName() // as for the mysql client. Without a name, the user is anonymous
 	}
 	c.AllowFallbackToPlaintext, c.AllowCleartextPasswords = login.preferredTLS != nil && c.TLS == nil, login.cleartext
 	c.TLS = cmp.Or(c.TLS, login.preferredTLS)
@@ -55,15 +55,6 @@ func (b *Backend) config() *mysql.Config {
 	}
 	c.DialFunc, c.InterpolateParams, c.MultiStatements, c.Logger = dial, true, true, &mysql.NopLogger{}
 	return c
-}
-
-// loginName returns the name of the Unix user, which the mysql client uses by default. Without one, the user is anonymous.
-func loginName() string {
-	u, err := user.Current()
-	if err != nil {
-		return ""
-	}
-	return u.Username
 }
 
 // connect opens a connection.

@@ -13,12 +13,13 @@ import (
 	"github.com/dlock/dlock/backend/backendtest/mysqltest"
 	"github.com/dlock/dlock/backend/backendtest/relay"
 	"github.com/dlock/dlock/backend/internal/testhelp/replicatest"
+	"github.com/dlock/dlock/internal/passwd"
 )
 
 func TestLoginNameIsTheDefaultUser(t *testing.T) {
 	t.Parallel()
 	server := mysqltest.Start(t)
-	account := "'" + loginName() + "'@'127.0.0.1'"
+	account := "'" + passwd.LoginName() + "'@'127.0.0.1'"
 	server.Do("CREATE USER IF NOT EXISTS "+account, "ALTER USER "+account+" IDENTIFIED BY 'pw'", "GRANT ALL ON d.* TO "+account)
 	backendtest.MustRelease(t, backendtest.MustAcquire(t, use(t, "mysql://"+server.Addr()+"/d?password=pw"), exclusive("j")))
 }

@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"os/user"
 	"strings"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/passwd"
 )
 
 // settings are the values of parameters by name.
@@ -78,11 +78,11 @@ func (s settings) complete() (doubts []string, err error) {
 		}
 	}
 	if !s.has("user") {
-		account, err := user.Current()
-		if err != nil {
+		name := passwd.LoginName()
+		if name == "" {
 			return nil, backend.InvalidURL("it names no user, and this account has no name. Expected %s", schemes[0].Form)
 		}
-		s.add("user", account.Username, "this account")
+		s.add("user", name, "this account")
 	}
 	return append(doubts, s.movedFrom(own)...), nil
 }

@@ -46,6 +46,7 @@ func (t Target) backend(find Finder, say backend.Settings) (backend.Backend, err
 		return nil, NoDefaultError{err}
 	}
 	opts.Namespace = t.Namespace
+	opts.Alert = say.Alert
 	return file.New(opts), nil
 }
 
