@@ -32,6 +32,7 @@ func (a *app) checkTwice(first status.Report, next func() status.Report) status.
 		}
 		checked.Findings = slices.DeleteFunc(checked.Findings, func(f status.Finding) bool { return !still[f.Lock] && f.Kind != status.OtherZone })
 		checked.Jobs = again.Jobs
+		checked.GoodRuns = again.GoodRuns
 	}
 	return checked
 }
@@ -68,8 +69,9 @@ func nothingToWatch(r status.Report, checked status.Checked) (status.Finding, bo
 	}
 	return status.Finding{
 		Kind: status.NoJob,
-		Text: fmt.Sprintf("no job to watch: %s has none with --cron or --once-per in %s for the user %s",
+		Text: fmt.Sprintf("no job to watch: %s has no --cron or --once-per jobs in %s for the user %s",
 			status.DescribeService(r.Service), namespace, owner.Self(backend.Run, nil, "").User),
-		Hints: status.Hints{Other: "a new job appears at its first start. If yours has started, run the check as its user, and with its lock service"},
+		Hints: status.Hints{Other: "dlock learns about a job when it first runs. If yours has already run, " +
+			"this check may be using a different lock service, database, namespace or user"},
 	}, true
 }

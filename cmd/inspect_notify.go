@@ -127,16 +127,17 @@ func (n notifier) hide(line string) string {
 
 // deliver posts the message or runs the command. If that fails, it prints the message, which cron may still be able to mail.
 func (n notifier) deliver(ctx context.Context, message string) error {
-	send, receiver, hint := n.runCommand, "the command of --notify", "To test the command: echo test | sh -c 'COMMAND'"
+	send, receiver := n.runCommand, "the --notify command"
+	hint := func(error) string { return "To test the command: echo test | sh -c 'COMMAND'" }
 	if n.opts.webhook != nil {
-		send, receiver, hint = n.opts.webhook.Deliver, "--notify", "Check the URL. Slack, Mattermost and Discord need slack+ before it"
+		send, receiver, hint = n.opts.webhook.Deliver, "--notify", n.opts.webhook.Hint
 	}
 	err := send(ctx, message)
 	if err == nil {
 		return nil
 	}
 	_, _ = io.WriteString(n.stdout, message) // the error below matters more
-	return &exitError{code: 1, msg: fmt.Sprintf("%s did not deliver the message: %v", receiver, err), hint: "the next check sends it again. " + hint}
+	return &exitError{code: 1, msg: fmt.Sprintf("%s did not deliver the message: %v", receiver, err), hint: "the next check will try again. " + hint(err)}
 }
 
 func (n notifier) runCommand(ctx context.Context, message string) error {

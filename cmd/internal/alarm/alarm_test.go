@@ -73,7 +73,7 @@ func TestKindsOfNews(t *testing.T) {
 
 		f.shared.text = nil
 		f.round()
-		contains(t, f.want("now watching 1 job"), "A second greeting means")
+		contains(t, f.want("now watching 1 job"), "a different database")
 	})
 }
 
@@ -146,7 +146,7 @@ func TestRefusedWrites(t *testing.T) {
 
 			*refusal = nil
 			f.pass(time.Hour, nil)
-			contains(t, f.want(times(3, "1 recovered")...), "work again")
+			contains(t, f.want(times(3, "1 recovered")...), "working again")
 		})
 	}
 }
@@ -167,7 +167,7 @@ func TestTimeZonesHideNothing(t *testing.T) {
 		}
 		f.others = nil
 		f.pass(time.Hour, nil)
-		contains(t, f.want("1 recovered"), "\nstuck: recovered: no different time zones")
+		contains(t, f.want("1 recovered"), "\nstuck: recovered: there is no longer any sign of different time zones")
 	})
 }
 

@@ -63,7 +63,7 @@ func (s section) lines(title string) (lines []string) {
 }
 
 func (d *draft) String() string {
-	lines := slices.Concat([]string{d.subject}, d.greeting.lines[:d.greeting.shown], d.alarms.lines("More alarms"), d.ended.lines("More ended alarms"))
+	lines := slices.Concat([]string{d.subject}, d.alarms.lines("More alarms"), d.ended.lines("More ended alarms"))
 	if d.open.brief > 0 && len(d.alarms.items)+len(d.ended.items) > 0 {
 		lines = append(lines, "Still open:")
 	}
@@ -71,11 +71,12 @@ func (d *draft) String() string {
 	if d.alarms.brief < len(d.alarms.items) || d.open.brief < len(d.open.items) {
 		lines = append(lines, d.listAll.lines[:d.listAll.shown]...)
 	}
-	message := strings.Join(append(lines, d.hints.lines[:d.hints.shown]...), "\n") + "\n"
-	if strings.Contains(message, HiddenURL) {
-		message += "These commands need the check's DLOCK_BACKEND, which may contain a secret.\n"
+	lines = append(lines, d.hints.lines[:d.hints.shown]...)
+	if slices.ContainsFunc(lines, func(line string) bool { return strings.Contains(line, HiddenURL) }) {
+		lines = append(lines, "These commands need the check's DLOCK_BACKEND, which isn't shown because it may contain a secret.")
 	}
-	return message
+	lines = append(lines, d.greeting.lines[:d.greeting.shown]...) // last, or a preview would make an alarm look like a test
+	return strings.Join(lines, "\n") + "\n"
 }
 
 func (d *draft) fits() bool { return len(d.format.encode(d.String())) <= mostBytes }

@@ -21,8 +21,8 @@ const (
 	findingSize = 800
 )
 
-const greeting = "This greeting shows that alarms reach you. A second greeting means that the check's line was edited, " +
-	"or that the lock service has lost its data and forgotten its alarms."
+const greeting = "This test notification confirms that alarms reach you. If you've had one before, the check's command line has changed, " +
+	"this host uses a different database or namespace, or the lock service has lost its data."
 
 // message returns the news as text of at most mostBytes in c.Format. Its first line can serve as a subject.
 func (c Check) message(n news, jobs map[string]int) string {
@@ -42,7 +42,7 @@ func (c Check) message(n news, jobs map[string]int) string {
 	if n.reminder {
 		d.open.items = append(d.open.items, c.items(n.open)...)
 		for _, e := range n.elsewhere {
-			words := "problem: only " + e.Witness.Name + " can see it. Run there: " + c.Suggest("inspect", e.Lock)
+			words := "problem: only " + e.Witness.Name + " can see it. For details, run this on that host: " + c.Suggest("inspect", e.Lock)
 			d.open.items = append(d.open.items, c.item(status.Finding{Lock: e.Lock, Text: words}))
 		}
 	}
@@ -139,24 +139,26 @@ func plural(count int, noun string) string {
 func (e endedAlarm) describe() (words string) {
 	switch {
 	case e.how == forgotten:
-		words = "no longer watched: the lock service has forgotten this job"
+		words = "no longer watched: the lock service has no record of this job any more"
 	case e.how == unobserved && e.hasWitness():
-		words = "no longer watched: only " + e.Witness.Name + " could see its problem, and has stopped checking"
+		words = "no longer watched: only " + e.Witness.Name + " could see the problem, and that host has stopped checking"
 	case e.how == unobserved:
-		words = "no longer watched: the check runs under this job"
+		words = "no longer watched: the check itself runs as part of this job"
 	case e.isOutage():
-		words = "recovered: the check and its lock service work again"
+		words = "recovered: the check and its lock service are working again"
 	case e.Lock == "":
-		words = "recovered: there is a job to watch"
+		words = "recovered: the check has found a job to watch"
 	case e.name() != e.Lock:
-		words = "recovered: no different time zones are known"
+		words = "recovered: there is no longer any sign of different time zones"
 	case e.Unsteady:
-		words = "recovered: its problem is over"
+		words = "recovered: the problem has gone away"
+	case e.lastRun != "":
+		words = "recovered: " + e.lastRun
 	default:
 		words = "recovered"
 	}
 	if e.Since == 0 {
-		words += " (the alarm may not have reached you)"
+		words += " (you may not have received the alarm)"
 	}
 	return words
 }

@@ -54,7 +54,7 @@ func randomNews(random *rand.Rand, count int) (n news) {
 		case i == 0 || group < 2:
 			n.alarms = append(n.alarms, f)
 		case group == 2:
-			n.ended = append(n.ended, endedAlarm{entry{topic: f.topic}, recovered})
+			n.ended = append(n.ended, endedAlarm{entry: entry{topic: f.topic}, how: recovered})
 		default:
 			n.open = append(n.open, f)
 		}
@@ -137,7 +137,7 @@ func TestOrderOfRoom(t *testing.T) {
 		{6, true, []string{"\njob5: failed", "\nmended: recovered", "\nhint: "}, []string{"last line of job2"}},
 		{20, true, []string{"\njob5: failed", ", job19\n", "mended"}, []string{"last line of job1", "\nold: failed"}},
 	} {
-		n := news{reminder: c.reminder, open: []fault{failed("old")}, ended: []endedAlarm{{entry{topic: topic{Lock: "mended"}}, recovered}}}
+		n := news{reminder: c.reminder, open: []fault{failed("old")}, ended: []endedAlarm{{entry: entry{topic: topic{Lock: "mended"}}, how: recovered}}}
 		for i := range c.alarms {
 			n.alarms = append(n.alarms, failed(fmt.Sprint("job", i)))
 		}

@@ -60,7 +60,8 @@ const (
 
 type endedAlarm struct {
 	entry
-	how ending
+	how     ending
+	lastRun string // see status.Checked.GoodRuns
 }
 
 // news is the content of a message.
@@ -108,7 +109,7 @@ func (s sight) compare(old memory) (n news, next memory) {
 		}
 		e, how := s.notFound(e, remind)
 		if how != notEnded {
-			n.ended = append(n.ended, endedAlarm{e, how})
+			n.ended = append(n.ended, endedAlarm{e, how, s.GoodRuns[e.Lock]})
 			continue
 		}
 		entries = append(entries, e)

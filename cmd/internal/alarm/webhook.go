@@ -67,7 +67,7 @@ func (w *Webhook) Hide(s string) string {
 
 // Deliver posts the message. An error has none of the receiver's words, since they may repeat the URL.
 func (w *Webhook) Deliver(ctx context.Context, message string) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, w.Limit, fmt.Errorf("%s has not answered within %s", w.url.Host, text.Exact(w.Limit)))
+	ctx, cancel := context.WithTimeoutCause(ctx, w.Limit, fmt.Errorf("%s did not respond within %s", w.url.Host, text.Exact(w.Limit)))
 	defer cancel()
 	body, contentType := []byte(message), "text/plain; charset=utf-8"
 	if w.Format == Slack {
@@ -95,10 +95,37 @@ func (w *Webhook) Deliver(ctx context.Context, message string) error {
 	case 2:
 		return nil
 	case 3:
-		return fmt.Errorf("%s answers with a redirect (%d), which dlock does not follow", w.url.Host, code)
+		return fmt.Errorf("%s responded with a redirect (%d), which dlock does not follow", w.url.Host, code)
 	default:
-		return fmt.Errorf("%s answers with %s", w.url.Host, strings.TrimSpace(fmt.Sprint(code, " ", http.StatusText(code))))
+		return rejection{w.url.Host, code}
 	}
+}
+
+// rejection is a response with an error status.
+type rejection struct {
+	host string
+	code int
+}
+
+func (r rejection) Error() string {
+	return strings.TrimSpace(fmt.Sprintf("%s responded with %d %s", r.host, r.code, http.StatusText(r.code)))
+}
+
+// Hint says what may fix an error of Deliver.
+func (w *Webhook) Hint(err error) string {
+	r, rejected := errors.AsType[rejection](err)
+	wrongFormat := r.code == http.StatusBadRequest || r.code == http.StatusUnsupportedMediaType || r.code == http.StatusUnprocessableEntity
+	switch {
+	case !rejected:
+		return "Check the URL, and that this host can connect to it"
+	case r.code == http.StatusTooManyRequests || r.code >= http.StatusInternalServerError:
+		return "The receiver seems to be overloaded or down"
+	case wrongFormat && w.Format == Plain:
+		return "For Slack, Mattermost and Discord, put slack+ before the URL"
+	case wrongFormat && !strings.HasSuffix(w.url.Path, "/slack"):
+		return "For Discord, add /slack to the end of the URL"
+	}
+	return "Check the URL and its credentials"
 }
 
 // unanswered shows only errors of the connection. Those of net/http may quote a malformed answer.
@@ -112,5 +139,5 @@ func (w *Webhook) unanswered(ctx context.Context, err error) error {
 	case ofNetwork, ofCertificate, notTLS, httpclient.Closed(err):
 		return errors.New(httpclient.NetworkError(w.url.Host, err).Msg)
 	}
-	return fmt.Errorf("%s gives no valid HTTP answer, or a proxy refuses the connection", w.url.Host)
+	return fmt.Errorf("%s sent no valid HTTP response, or a proxy refused the connection", w.url.Host)
 }

@@ -99,11 +99,11 @@ func TestFailedDeliveryShowsNoSecret(t *testing.T) {
 		server *httptest.Server
 		want   string
 	}{
-		{"http", httptest.NewServer(services["Mattermost"]), "answers with 400 Bad Request"},
-		{"http", raw("HTTP/1.1 404 no /hooks/hush\r\n\r\n"), "answers with 404 Not Found"},
+		{"http", httptest.NewServer(services["Mattermost"]), "responded with 400 Bad Request"},
+		{"http", raw("HTTP/1.1 404 no /hooks/hush\r\n\r\n"), "responded with 404 Not Found"},
 		{"http", raw("HTTP/1.1 302 Found\r\nLocation: /hush\r\n\r\n"), "redirect (302)"},
 		{"http", raw("HTTP/1.1 308 Moved\r\nLocation: ://hush\r\n\r\n"), "redirect (308)"},
-		{"http", raw("/hooks/hush\r\n\r\n"), "no valid HTTP answer"},
+		{"http", raw("/hooks/hush\r\n\r\n"), "no valid HTTP response"},
 		{"http", raw(""), "has closed the connection"},
 		{"https", untrusted, "certificate"},
 	} {
@@ -114,7 +114,29 @@ func TestFailedDeliveryShowsNoSecret(t *testing.T) {
 	}
 	silent := webhookOf(t, "http", httptest.NewUnstartedServer(nil))
 	silent.Limit = 10 * time.Millisecond
-	contains(t, fmt.Sprint(silent.Deliver(t.Context(), "")), "has not answered within 10ms")
+	contains(t, fmt.Sprint(silent.Deliver(t.Context(), "")), "did not respond within 10ms")
+}
+
+func TestHintFitsTheFailure(t *testing.T) {
+	for _, c := range []struct {
+		url  string
+		err  error
+		want string
+	}{
+		{"https://h/key", rejection{code: 400}, "slack+"},
+		{"https://h/key", rejection{code: 415}, "slack+"},
+		{"https://h/key", rejection{code: 403}, "credentials"},
+		{"https://h/key", rejection{code: 429}, "overloaded"},
+		{"https://h/key", rejection{code: 502}, "down"},
+		{"https://h/key", io.EOF, "connect"},
+		{"slack+https://h/key", rejection{code: 400}, "add /slack"},
+		{"slack+https://h/key/slack", rejection{code: 400}, "Check the URL"},
+	} {
+		w, _ := ParseWebhook(c.url)
+		if hint := w.Hint(c.err); !strings.Contains(hint, c.want) || strings.Contains(hint, "slack+") != (c.want == "slack+") {
+			t.Errorf("%s, %v: the hint is %q, want %q", c.url, c.err, hint, c.want)
+		}
+	}
 }
 
 func TestValuesOfNotify(t *testing.T) {

@@ -3,6 +3,7 @@ package status
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -21,9 +22,10 @@ func IsUnknown(s backend.Status) bool { return !s.Listed() && s.Fence == 0 && le
 
 // Checked is the result of dlock inspect --check.
 type Checked struct {
-	Findings []Finding      // those of one lock follow each other
-	Jobs     map[string]int // the number of watched jobs of each lock. A named lock has at least one
-	Own      []string       // the locks of the jobs under which the check runs
+	Findings []Finding         // those of one lock follow each other
+	Jobs     map[string]int    // the number of watched jobs of each lock. A named lock has at least one
+	Own      []string          // the locks of the jobs under which the check runs
+	GoodRuns map[string]string // for the recovery message of each lock: when and where it last ran successfully
 }
 
 // Suggester returns a dlock command that the user may type next.
@@ -33,12 +35,13 @@ type Suggester func(subcommand string, args ...string) string
 // lock without such a job, it finds a bad last run. It leaves out the periodic job under which it runs, since each
 // finding makes that job fail.
 func (r Report) Check(suggest Suggester) Checked {
-	c := Checked{Jobs: map[string]int{}}
+	c := Checked{Jobs: map[string]int{}, GoodRuns: map[string]string{}}
 	for _, s := range r.Locks {
 		if schedule.IsAlarmLock(s.Name) {
 			continue
 		}
 		jobs := periodicJobs(s)
+		c.GoodRuns[s.Name] = r.goodRun(s, jobs)
 		for _, job := range jobs {
 			if job.Running && runsUnder(s) {
 				c.Own = append(c.Own, s.Name)
@@ -61,6 +64,27 @@ func (r Report) Check(suggest Suggester) Checked {
 		}
 	}
 	return c
+}
+
+// goodRun describes the newest run that shows a lock to be healthy, or returns "".
+func (r Report) goodRun(s backend.Status, jobs []schedule.Health) string {
+	var newest *backend.LastRun
+	if len(jobs) == 0 {
+		newest = s.Last
+	}
+	running := ""
+	for _, job := range jobs {
+		if job.Running { // a long run ends the alarm for a missed one before it has a result
+			running = "running since " + r.describeStart(*job.Last)
+		}
+		if job.Success != nil && (newest == nil || job.Success.Ago < newest.Ago) {
+			newest = job.Success
+		}
+	}
+	if newest == nil || !newest.Succeeded() {
+		return running
+	}
+	return strings.TrimSuffix("last run "+r.describeRun(*newest)+"; "+running, "; ")
 }
 
 // checkPlainLock checks a named lock without a periodic job.

@@ -32,7 +32,7 @@ func (r Report) jobFinding(s backend.Status, job schedule.Health, suggest Sugges
 	}
 	f.Text = fmt.Sprintf("%s (%s): %s", word, scheduleOf(job), strings.Join(r.troubles(s, job), "; "))
 	if job.Last == nil {
-		f.Text += "; if it is a mistake: " + suggest("forget", s.Name)
+		f.Text += "; if it was added by mistake: " + suggest("forget", s.Name)
 	}
 	return f
 }
@@ -55,30 +55,30 @@ func describeLog(log *schedule.Log) []string {
 // zoneFinding describes a start that found its schedule in another time zone.
 func (r Report) zoneFinding(s backend.Status, start backend.LastRun, suggest Suggester) Finding {
 	return Finding{Lock: s.Name, Kind: OtherZone, Ago: start.Ago, Text: fmt.Sprintf(
-		"problem: the hosts use different time zones, so runs move or are lost (seen at %s). Put the same --time-zone on each line, and then run: %s",
+		"problem: the hosts use different time zones, so runs may be shifted or lost (seen at %s). Set the same --time-zone on every host, then run: %s",
 		r.describeStart(start), suggest("forget", s.Name))}
 }
 
 func (r Report) hints(s backend.Status, job schedule.Health, suggest Suggester) (h Hints) {
 	if job.Overdue && job.Running {
-		h.Hangs = "if the run before hangs, stop it: " + suggest("release --force", s.Name)
+		h.Hangs = "if the previous run is stuck, stop it: " + suggest("release --force", s.Name)
 	}
 	if (job.Failed() || job.Overdue) && !job.Running {
 		h.Repeat = RepeatHint(suggest)
 	}
 	absent := job.Overdue && len(r.obstacles(s, job)) == 0 // no host has tried to start it
 	if absent {
-		h.Absent = "no start was seen: check that cron runs on the job's hosts, and read its log"
-		h.Removed = "if you have removed the job, end its alarm: " + suggest("forget", s.Name)
+		h.Absent = "no start was recorded: check that cron runs on the job's hosts, and look at cron's log"
+		h.Removed = "if you have removed the job, clear its alarm: " + suggest("forget", s.Name)
 	}
 	if job.Cron == "" {
 		return h
 	}
 	if absent {
-		h.Edited = "if you have changed the schedule, run the line with the new --cron once by hand, which stores it. Begin with: " + suggest("run")
+		h.Edited = "if you have changed the schedule, run the job once by hand with the new --cron so that dlock learns it. Start the command with: " + suggest("run")
 	}
 	if job.Gap != nil || (absent && startedLate(job)) {
-		h.Late = "if the job starts, but late, compare the crontab with --cron, cron's time zone with --time-zone, and the delay with --max-late"
+		h.Late = "if the job is starting late, compare the crontab with --cron, cron's time zone with --time-zone, and the delay with --max-late"
 	}
 	return h
 }
