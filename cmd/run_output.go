@@ -4,6 +4,8 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+
+	"github.com/dlock/dlock/internal/locks/schedule"
 )
 
 const logUsage = "append the command's output to `FILE`. If a job with --cron or --once-per fails, its last lines reach " +
@@ -12,6 +14,18 @@ const logUsage = "append the command's output to `FILE`. If a job with --cron or
 // NotLogged warns that the job runs without its log.
 func (r *runEvents) NotLogged(path string, err error) {
 	r.ui.Warn(r.opts.name, "cannot write to --log %q, so the command keeps its usual output: %v", path, err)
+}
+
+// Logged tells a person how the run went, since its output has gone to the log. A terminal gets this even with --quiet,
+// because people paste the line from their crontab.
+func (r *runEvents) Logged(result string, log schedule.Log) {
+	if !r.ui.Terminal && !r.ui.ForPeople() {
+		return
+	}
+	r.ui.Print("", r.opts.name, result+"; log: "+log.Path)
+	for _, line := range log.Excerpt() {
+		r.ui.Print("", r.opts.name, "| "+line)
+	}
 }
 
 // warnOfBashRedirection warns of a line that worked under SHELL=/bin/bash, and would hide its failures inside -c.

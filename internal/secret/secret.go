@@ -2,11 +2,9 @@
 package secret
 
 import (
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 )
 
 // InOption reports whether text contains an option such as "password=…".
@@ -41,24 +39,3 @@ func Hide(message string, words ...string) string {
 	}
 	return message
 }
-
-// assignment matches a secret in a variable, an option, JSON or an HTTP header. A colon counts only between quotes, since
-// errors such as "cannot open 'token': Permission denied" have one.
-var assignment = sync.OnceValue(func() *regexp.Regexp {
-	const name = `((passw(or)?d|passphrase|secret|token|credential)\w*|(pass|pwd?|auth|(api|[_-])key)([_\d]\w*)?)`
-	const option = `--password \S|\s(-u|--user) ?\S+:\S|(mysql|mariadb).*\s(?-i:-p)\S|\s(-H|--header) ?\S*(token|key):`
-	return regexp.MustCompile(`(?i)` + name + `(["']?\s*=|\\?["']\s*:\s*\\?["'])|authorization:|` + option)
-})
-
-// HideInOutput returns a line of a program's output without the credentials of its URLs. If the line assigns a secret,
-// nothing of it is left, since a value may contain spaces.
-func HideInOutput(line string) string {
-	line = Hide(line, strings.Fields(line)...)
-	if assignment().MatchString(line) {
-		return "(a line with a secret is hidden)"
-	}
-	return userInURL().ReplaceAllString(line, "://…@")
-}
-
-// userInURL matches a user without a password, which may be a token.
-var userInURL = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`://[^/\s]+@`) })

@@ -8,7 +8,7 @@ import (
 // testNewFields lets a release rewrite records that have the last lines of a job, and the numbers of --sequence.
 func testNewFields(t *testing.T, old, url string) {
 	before, now := host{t, old, url}, host{t, today, url}
-	job := []string{"run", "--cron=0 0 29 2 */7", "--retry-failed", "logged", "-c", "echo disk full; exit 3"}
+	job := []string{"run", "--cron=0 0 29 2 */7", "--retry-failed", "logged", "-c", "echo error: disk full; yes импортирована запись клиента | head -9; exit 3"}
 	now.want(3, append([]string{"run", "--log=job.log"}, job[1:]...)...)
 	before.want(1, "inspect", "--check", "logged")
 	before.want(0, "run", "--supersede", "logged", "true")

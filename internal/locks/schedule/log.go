@@ -5,22 +5,22 @@ import (
 	"strings"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/excerpt"
 	"github.com/dlock/dlock/internal/stored"
 )
 
 // The limits of a stored Log. Sizes are bytes of JSON.
 const (
-	logLines    = 5
-	logSize     = 400
-	logPathSize = logSize / 2
-	// shortestCut is the least room in which the beginning of a line is worth keeping.
-	shortestCut = 20
+	logSize     = 1000
+	logPathSize = 200
+	logHeadSize = 400 // the path, and what dlock itself has to say
 )
 
 // Log is what a failed run with --log has left for its alarm.
 type Log struct {
 	Path     string
-	Lines    []string // the end of its output
+	Cause    string   // what dlock itself knows about the failure. It is stored as the first line
+	Lines    []string // the end of its output. Only an excerpt is stored
 	Unopened string   // in place of Lines: why dlock could not open the file
 }
 
@@ -31,24 +31,18 @@ type storedLog struct {
 	Unopened string `json:"unopened,omitempty"`
 }
 
-// trimmed keeps as much of the last lines as fits.
+// Excerpt returns the lines that an alarm would show.
+func (l Log) Excerpt() []string { return l.trimmed().lines() }
+
+// trimmed reduces the log to an excerpt that fits.
 func (l Log) trimmed() (s storedLog) {
 	s.Path = cut(l.Path, func(path string) bool { return storedLog{Path: path}.size() <= logPathSize })
-	s.Unopened = cut(l.Unopened, func(why string) bool { return storedLog{Path: s.Path, Unopened: why}.size() <= logSize })
-	for i := range min(len(l.Lines), logLines) {
-		with := func(line string) storedLog {
-			return storedLog{s.Path, strings.TrimSuffix(line+"\n"+s.Lines, "\n"), s.Unopened}
-		}
-		line := l.Lines[len(l.Lines)-1-i]
-		kept := cut(line, func(line string) bool { return with(line).size() <= logSize })
-		if kept == line || len(kept) >= shortestCut {
-			s = with(kept)
-		}
-		if kept != line {
-			break
-		}
+	s.Unopened = cut(l.Unopened, func(why string) bool { return storedLog{Path: s.Path, Unopened: why}.size() <= logHeadSize })
+	cause := cut(l.Cause, func(cause string) bool { return storedLog{Path: s.Path, Lines: cause}.size() <= logHeadSize })
+	with := func(lines []string) storedLog {
+		return storedLog{s.Path, strings.Trim(cause+"\n"+strings.Join(lines, "\n"), "\n"), s.Unopened}
 	}
-	return s
+	return with(excerpt.Of(l.Lines, logSize, func(lines []string) int { return with(lines).size() }))
 }
 
 // cut returns text if it fits, or else the longest beginning that fits with an ellipsis.
@@ -82,7 +76,11 @@ func (s storedLog) log() *Log {
 	if s == (storedLog{}) {
 		return nil
 	}
-	return &Log{s.Path, strings.FieldsFunc(s.Lines, func(r rune) bool { return r == '\n' }), s.Unopened}
+	return &Log{Path: s.Path, Lines: s.lines(), Unopened: s.Unopened}
+}
+
+func (s storedLog) lines() []string {
+	return strings.FieldsFunc(s.Lines, func(r rune) bool { return r == '\n' })
 }
 
 // finish stores the result of a start, with its log if it has failed. It removes the logs of the job's earlier runs.

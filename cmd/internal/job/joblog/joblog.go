@@ -35,9 +35,6 @@ type File struct {
 // command fail.
 func Open(path, lock string) (*File, error) {
 	f, err := within(func() (*File, error) { return open(path, lock) })
-	if failed, ok := errors.AsType[*fs.PathError](err); ok {
-		err = failed.Err
-	}
 	if errors.Is(err, syscall.ENXIO) {
 		err = errors.New("nothing reads from it")
 	}
@@ -83,15 +80,23 @@ func (f *File) Output() *os.File {
 	return f.output
 }
 
-// Close appends the line with the result, and returns the last lines before it.
-func (f *File) Close(result string) []string {
-	lines, _ := within(func() ([]string, error) {
+// Close appends the line with the result, and returns the last lines before it. An error means that the end of the
+// command's output may be missing from the log.
+func (f *File) Close(result string) ([]string, error) {
+	return within(func() ([]string, error) {
 		defer f.close()
 		lines := lastLines(f.reader, f.ownOutput())
-		_, err := f.note(result) // the exit code does not depend on this line
+		_, err := f.note(result)
+		if err == nil && f.diskIsFull() { // a short line may still fit into the file's last block
+			err = syscall.ENOSPC
+		}
 		return lines, err
 	})
-	return lines
+}
+
+func (f *File) diskIsFull() bool {
+	var disk syscall.Statfs_t
+	return f.reader != nil && syscall.Fstatfs(int(f.reader.Fd()), &disk) == nil && disk.Blocks > 0 && disk.Bavail <= 0
 }
 
 // ownOutput returns the offset from which the file has this run's output. That is 0 if the file was truncated since, as by
@@ -119,11 +124,14 @@ func (f *File) close() {
 	f.reader.Close() // accepts nil
 }
 
-// within abandons a call that takes longer than limit.
+// within abandons a call that takes longer than limit. Its errors leave out the path, which the caller knows.
 func within[T any](call func() (T, error)) (T, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
 	value, err := held.Await(ctx, 0, call)
+	if failed, ok := errors.AsType[*fs.PathError](err); ok {
+		err = failed.Err
+	}
 	if errors.Is(err, context.DeadlineExceeded) {
 		err = fmt.Errorf("no answer within %s", text.Exact(limit))
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 )
 
 func check(t *testing.T, err error) {
@@ -33,93 +34,114 @@ func write(t *testing.T, f *File, output string) {
 }
 
 func TestLastLines(t *testing.T) {
-	const hidden = "(a line with a secret is hidden)"
-	for output, want := range map[string][]string{
-		"":                                     nil,
-		"one\n\n  \n  two":                     {"one", "  two"},
-		"dos\r\n10%\r50%\rfailed\r\n":          {"dos", "failed"},
-		"\x1b[1;31mred\x1b[0m\tand\x1b(B\x00!": {"red and!"},
-		"\x1b]0;title\aa\x1b]8;;u\x1b\\b":      {"ab"},
-		"gr\xfcn \u202egrün\u009b2J":           {"grn grün"},
-		"+ PGPASSWORD='a b' psql":              {hidden},
-		"PGPASS\x1b[0mWORD=x":                  {hidden},
-		"TOKEN=a\rb":                           {hidden},
-		"no postgres://ann:hunter2@db/x here":  {"no postgres://… here"},
-		mark + "2027-01-04 inner: started\nx":  {"x"},
+	synctest.Test(t, func(t *testing.T) {
+		const hidden = "(a line with a secret is hidden)"
+		for output, want := range map[string][]string{
+			"":                                     nil,
+			"one\n\n  \n  two":                     {"one", "  two"},
+			"dos\r\n10%\r50%\rfailed\r\n":          {"dos", "failed"},
+			"\x1b[1;31mred\x1b[0m\tand\x1b(B\x00!": {"red and!"},
+			"\x1b]0;title\aa\x1b]8;;u\x1b\\b":      {"ab"},
+			"gr\xfcn \u202egrün\u009b2J":           {"grn grün"},
+			"+ PGPASSWORD='a b' psql":              {hidden},
+			"PGPASS\x1b[0mWORD=x":                  {hidden},
+			"TOKEN=a\rb":                           {hidden},
+			"no postgres://ann:hunter2@db/x here":  {"no postgres://db/… here"},
+			mark + "2027-01-04 inner: started\nx":  {"x"},
 
-		"PASSWORD=" + strings.Repeat("s", endSize) + "\nend\n": {"end"},
-		strings.Repeat("9%\r", endSize) + "failed":             {"failed"},
-		strings.Repeat("s", endSize+1):                         nil,
-	} {
-		f, _ := begin(t)
-		write(t, f, output)
-		if got := f.Close("exit code 1"); !slices.Equal(got, want) {
-			t.Errorf("%.50q ends with %.50q, want %q", output, got, want)
+			"PASSWORD=" + strings.Repeat("s", endSize) + "\nend\n": {"end"},
+			strings.Repeat("9%\r", endSize) + "failed":             {"failed"},
+			strings.Repeat("s", endSize+1):                         nil,
+		} {
+			f, _ := begin(t)
+			write(t, f, output)
+			if got, _ := f.Close("exit code 1"); !slices.Equal(got, want) {
+				t.Errorf("%.50q ends with %.50q, want %q", output, got, want)
+			}
 		}
-	}
+	})
 }
 
 func TestRunStandsBetweenTwoLines(t *testing.T) {
-	f, path := begin(t)
-	write(t, f, "output")
-	f.Close("exit code 3")
-	text, err := os.ReadFile(path)
-	check(t, err)
-	if !regexp.MustCompile(`\Aan old line\n=== dlock \S+ nightly: started\noutput\n=== dlock \S+ nightly: exit code 3\n\z`).Match(text) {
-		t.Errorf("the log is:\n%s", text)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		f, path := begin(t)
+		write(t, f, "output")
+		f.Close("exit code 3")
+		text, err := os.ReadFile(path)
+		check(t, err)
+		if !regexp.MustCompile(`\Aan old line\n=== dlock \S+ nightly: started\noutput\n=== dlock \S+ nightly: exit code 3\n\z`).Match(text) {
+			t.Errorf("the log is:\n%s", text)
+		}
+	})
 }
 
 func TestRotation(t *testing.T) {
-	for name, c := range map[string]struct {
-		rotate func(path string) error
-		after  string
-		want   []string
-	}{
-		"renamed":   {func(path string) error { return os.Rename(path, path+".1") }, "after\n", []string{"before", "after"}},
-		"truncated": {func(path string) error { return os.Truncate(path, 0) }, "after\n", []string{"after"}},
-		"regrown":   {func(path string) error { return os.Truncate(path, 0) }, strings.Repeat("x", 99) + "\nafter\n", []string{strings.Repeat("x", 99), "after"}},
-	} {
-		f, path := begin(t)
-		write(t, f, "before\n")
-		check(t, c.rotate(path))
-		write(t, f, c.after)
-		if got := f.Close("exit code 1"); !slices.Equal(got, c.want) {
-			t.Errorf("%s: %q, want %q", name, got, c.want)
+	synctest.Test(t, func(t *testing.T) {
+		for name, c := range map[string]struct {
+			rotate func(path string) error
+			after  string
+			want   []string
+		}{
+			"renamed":   {func(path string) error { return os.Rename(path, path+".1") }, "after\n", []string{"before", "after"}},
+			"truncated": {func(path string) error { return os.Truncate(path, 0) }, "after\n", []string{"after"}},
+			"regrown":   {func(path string) error { return os.Truncate(path, 0) }, strings.Repeat("x", 99) + "\nafter\n", []string{strings.Repeat("x", 99), "after"}},
+		} {
+			f, path := begin(t)
+			write(t, f, "before\n")
+			check(t, c.rotate(path))
+			write(t, f, c.after)
+			if got, _ := f.Close("exit code 1"); !slices.Equal(got, c.want) {
+				t.Errorf("%s: %q, want %q", name, got, c.want)
+			}
 		}
-	}
+	})
 }
 
 func TestOnlyTheEndIsRead(t *testing.T) {
-	f, path := begin(t)
-	check(t, os.Truncate(path, 1<<30))
-	write(t, f, "\nend\n")
-	var before, after runtime.MemStats
-	runtime.ReadMemStats(&before)
-	lines := f.Close("exit code 1")
-	runtime.ReadMemStats(&after)
-	if allocated := after.TotalAlloc - before.TotalAlloc; allocated > 1<<20 || !slices.Equal(lines, []string{"end"}) {
-		t.Errorf("%d bytes were allocated for %.50q", allocated, lines)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		f, path := begin(t)
+		check(t, os.Truncate(path, 1<<30))
+		write(t, f, "\nend\n")
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		lines, _ := f.Close("exit code 1")
+		runtime.ReadMemStats(&after)
+		if allocated := after.TotalAlloc - before.TotalAlloc; allocated > 1<<20 || !slices.Equal(lines, []string{"end"}) {
+			t.Errorf("%d bytes were allocated for %.50q", allocated, lines)
+		}
+	})
+}
+
+func TestFailedWriteIsReportedWithTheLines(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, _ := begin(t)
+		write(t, f, "half a li")
+		check(t, f.Output().Close())
+		if lines, err := f.Close("exit code 1"); err != os.ErrClosed || !slices.Equal(lines, []string{"half a li"}) {
+			t.Errorf("got %q and %v", lines, err)
+		}
+	})
 }
 
 func TestFIFO(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "fifo")
-	check(t, syscall.Mkfifo(path, 0o600))
-	if _, err := Open(path, "j"); err == nil || err.Error() != "nothing reads from it" {
-		t.Errorf("without a reader: %v", err)
-	}
-	reader, err := os.OpenFile(path, os.O_RDWR, 0)
-	check(t, err)
-	defer reader.Close()
-	f, err := Open(path, "j")
-	check(t, err)
-	write(t, f, "output\n")
-	if lines := f.Close("exit code 1"); lines != nil {
-		t.Errorf("dlock has read %q", lines)
-	}
-	text := make([]byte, 999)
-	if n, _ := reader.Read(text); !strings.Contains(string(text[:n]), "started\noutput\n") {
-		t.Errorf("the reader got %q", text[:n])
-	}
+	synctest.Test(t, func(t *testing.T) {
+		path := filepath.Join(t.TempDir(), "fifo")
+		check(t, syscall.Mkfifo(path, 0o600))
+		if _, err := Open(path, "j"); err == nil || err.Error() != "nothing reads from it" {
+			t.Errorf("without a reader: %v", err)
+		}
+		reader, err := os.OpenFile(path, os.O_RDWR, 0)
+		check(t, err)
+		defer reader.Close()
+		f, err := Open(path, "j")
+		check(t, err)
+		write(t, f, "output\n")
+		if lines, _ := f.Close("exit code 1"); lines != nil {
+			t.Errorf("dlock has read %q", lines)
+		}
+		text := make([]byte, 999)
+		if n, _ := reader.Read(text); !strings.Contains(string(text[:n]), "started\noutput\n") {
+			t.Errorf("the reader got %q", text[:n])
+		}
+	})
 }

@@ -3,6 +3,8 @@ package session
 import (
 	"fmt"
 	"path/filepath"
+	"slices"
+	"strings"
 
 	"github.com/dlock/dlock/cmd/internal/job/joblog"
 	"github.com/dlock/dlock/internal/locks/schedule"
@@ -23,10 +25,39 @@ func (s *session) openLog() {
 }
 
 // closeLog ends the run in its log, and passes the last lines on to a periodic job.
-func (s *session) closeLog(result string) {
-	if s.log != nil {
-		s.List[0].Schedule.Logged(schedule.Log{Path: s.logPath(), Lines: s.log.Close(result)})
+func (s *session) closeLog(result string, failed bool) {
+	if s.log == nil {
+		return
 	}
+	var causes []string
+	if len(s.lingering) > 0 {
+		causes = append(causes, "the command ended, but background processes ran until --max-run: "+text.Safe(strings.Join(s.lingering, ", ")))
+	}
+	lines, err := s.log.Close(strings.Join(append([]string{result}, causes...), "; "))
+	if err != nil {
+		causes = slices.Insert(causes, 0, "the log may be incomplete: "+err.Error())
+	}
+	log := schedule.Log{Path: s.logPath()}
+	if len(causes) > 0 {
+		log.Cause = "dlock: " + strings.Join(causes, "; ")
+	}
+	if failed {
+		log.Lines = lines
+	}
+	s.List[0].Schedule.Logged(log)
+	s.events.Logged(result, log)
+}
+
+// report passes an event of the runner on, and notes for the log which processes have made the run time out.
+func (s *session) report(e runner.Event) {
+	if e.Kind == runner.Stopping {
+		for _, p := range e.Processes {
+			if !slices.Contains(s.lingering, p.Command) {
+				s.lingering = append(s.lingering, p.Command)
+			}
+		}
+	}
+	s.events.Runner(e)
 }
 
 // logPath returns the name under which a person finds the log.

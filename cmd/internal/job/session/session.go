@@ -68,6 +68,8 @@ type Events interface {
 	NotRecorded(name string, err error, started bool)
 	// NotLogged receives why the command keeps its usual output.
 	NotLogged(path string, err error)
+	// Logged receives the result of a run with a log. The log has lines only if the run has failed.
+	Logged(result string, log schedule.Log)
 	// SharesName receives the lock of a job with --cron that seems to have two crontab lines.
 	SharesName(name string, c schedule.Conflict)
 }
@@ -82,6 +84,8 @@ type session struct {
 	began   boottime.Instant // when all locks were held
 	process *runner.Command  // nil until the command starts
 	log     *joblog.File     // nil unless the command writes to it
+
+	lingering []string // the programs that outlived the command until MaxRun
 }
 
 // Run runs the job, and releases the locks in any case. The error says why the command did not start. It can be
@@ -100,7 +104,7 @@ func Run(taken Locks, job Job, events Events) (Outcome, error) {
 		if err = s.start(); err == nil {
 			return s.wait(), nil
 		}
-		s.closeLog("did not start: " + err.Error())
+		s.closeLog("did not start: "+err.Error(), true)
 	}
 	if stopped, ok := errors.AsType[*interrupt.SignalError](err); ok {
 		s.shutdown.Note(stopped.Signal)
@@ -135,7 +139,7 @@ func (s *session) start() (err error) {
 	}
 	spec := runner.Spec{
 		Path: s.Path, Args: s.Command, Process: s.Process, Env: s.environ(s.Env, id), Mark: `"run":"` + id + `"`,
-		Signals: s.Signals, Guard: s.Guard, Grace: s.Grace, MaxRun: s.MaxRun, Background: s.Background, Report: s.events.Runner,
+		Signals: s.Signals, Guard: s.Guard, Grace: s.Grace, MaxRun: s.MaxRun, Background: s.Background, Report: s.report,
 		StopSignal: s.StopSignal, KillMode: s.KillMode, Output: s.log.Output(),
 	}
 	for _, l := range s.List {
@@ -181,7 +185,7 @@ func (s *session) wait() Outcome {
 		out.Lost = lost.first(s.List)
 	}
 	out.Renewals = s.List[0].Renewals()
-	s.closeLog(s.describe(out))
+	s.closeLog(s.describe(out), out.storedCode() != 0)
 	if len(out.Left) == 0 {
 		out.ReleaseErr = s.release(new(out.storedCode()), lost)
 	}

@@ -171,7 +171,10 @@ func jobToJSON(job schedule.Health) jsonJob {
 		Period: job.Period, Cron: job.Cron, Due: job.In.Seconds(),
 		Result: resultOfJob(job), Missed: job.Missed, Repeatedly: job.FailsRepeatedly(), Running: job.Running, Outdated: job.Outdated,
 		LastStart: runToJSON(job.Last), LastSuccess: runToJSON(job.Success),
-		Log: (*jsonLog)(job.Log), OtherZone: runToJSON(job.OtherZone),
+		OtherZone: runToJSON(job.OtherZone),
+	}
+	if log := job.Log; log != nil {
+		j.Log = &jsonLog{Path: log.Path, Lines: log.Lines, Unopened: log.Unopened}
 	}
 	for _, e := range job.Events {
 		j.Starts = append(j.Starts, jsonStart{resultOfEvent(e), *runToJSON(&e.LastRun)})

@@ -1,0 +1,35 @@
+package joblog
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/rogpeppe/go-internal/txtar"
+
+	"github.com/dlock/dlock/internal/locks/schedule"
+)
+
+// knownMisses have progress output after a message that doesn't look like an error.
+var knownMisses = []string{"python-exit"}
+
+func TestExcerptOfRealFailures(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		archive, err := txtar.ParseFile("testdata/failures.txtar")
+		check(t, err)
+		for _, file := range archive.Files {
+			name, cause, _ := strings.Cut(file.Name, ": ")
+			f, _ := begin(t)
+			write(t, f, string(file.Data))
+			lines, _ := f.Close("exit code 1")
+			shown := strings.Join(schedule.Log{Path: "/var/log/jobs/nightly.log", Lines: lines}.Excerpt(), "\n")
+			if want := !slices.Contains(knownMisses, name); strings.Contains(shown, cause) != want {
+				t.Errorf("%s: shows %q: %v, want %v:\n%s", name, cause, !want, want, shown)
+			}
+			if strings.Contains(shown, "hunter2") {
+				t.Errorf("%s: the secret is shown:\n%s", name, shown)
+			}
+		}
+	})
+}
