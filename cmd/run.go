@@ -120,6 +120,9 @@ func (a *app) run(o *runOptions, summary *runSummary) error {
 	if detached {
 		a.restoreTokenFile(o.token, o.name)
 	}
+	if skip, ok := errors.AsType[*locks.SkipError](err); ok {
+		return a.skipped(o, summary, skip.By)
+	}
 	if busy, ok := errors.AsType[*exitError](err); ok && busy.refusal != nil && o.oncePer.cron != "" {
 		return a.excuseBusy(o, summary, busy)
 	}

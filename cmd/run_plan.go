@@ -30,6 +30,7 @@ func (o *runOptions) plan(s settings, limits backend.Limits) (locks.Plan, error)
 	p.Reentrant = o.reentrant
 	p.Command = o.command
 	p.Schedule = o.oncePer.options
+	p.LockToSkip = o.report.file != "" || o.report.to != nil
 	p.MinHold = time.Duration(o.minHold)
 	return p, cmp.Or(o.checkLocks(limits), err)
 }

@@ -16,6 +16,8 @@ const (
 	newHolder = 15 * time.Second
 	// newHolderWait is how long a start gives such a holder.
 	newHolderWait = 4 * time.Second
+	// shortestQueueWait lets a holder that gives up at the very end of that time release its lock.
+	shortestQueueWait = time.Second
 )
 
 // errHasRun cancels that wait. It must not wrap a *backend.BusyError, which a service would take for its own answer.
@@ -29,8 +31,8 @@ func mayBeSameJob(h backend.Holder) bool {
 	return isNew(h) && (isJob || h.Owner.Kind == backend.Foreign)
 }
 
-// awaitNewHolder delays the refusal of a periodic job until a new holder has recorded its start. A job with --cron spends
-// that time in the queue, and so runs if its locks become free. Any other error is returned at once.
+// awaitNewHolder delays the refusal of a periodic job until a new holder has recorded its start. A job with --cron joins
+// the queue unless the record shows that start, and so runs if its locks become free. Any other error is returned at once.
 func (a *Attempt) awaitNewHolder(ctx context.Context, refusal error) ([]Lock, error) {
 	busy, queues := busyOf(refusal), a.plan.Schedule.Period.IsCron()
 	worthWaiting := mayBeSameJob
@@ -43,18 +45,27 @@ func (a *Attempt) awaitNewHolder(ctx context.Context, refusal error) ([]Lock, er
 	if queues && a.jobs[0].HasRun(ctx) {
 		return nil, refusal
 	}
+	wait := newHolderWait
+	if a.plan.avoidsQueue() {
+		began := time.Now()
+		if a.jobs[0].WatchWinner(ctx, wait) {
+			a.watched = true
+			return nil, refusal
+		}
+		wait = max(wait-time.Since(began), shortestQueueWait)
+	}
 	var watcher sync.WaitGroup
 	defer watcher.Wait()
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	job := *a.jobs[0] // a grant changes the original
 	watcher.Go(func() {
-		if job.AwaitRun(ctx, newHolderWait) {
+		if job.AwaitRun(ctx, wait) {
 			stop(errHasRun)
 		}
 	})
 	if queues {
-		locks, err := a.waitingBriefly().takeOnce(ctx)
+		locks, err := a.waitingBriefly(wait).takeOnce(ctx)
 		if errors.Is(err, errHasRun) {
 			return nil, refusal
 		}
@@ -69,14 +80,14 @@ func (a *Attempt) awaitNewHolder(ctx context.Context, refusal error) ([]Lock, er
 	return nil, refusal
 }
 
-// waitingBriefly returns the attempt with a plain wait of newHolderWait.
-func (a Attempt) waitingBriefly() *Attempt {
+// waitingBriefly returns the attempt with a plain wait.
+func (a Attempt) waitingBriefly(wait time.Duration) *Attempt {
 	requests, options := slices.Clone(a.plan.Requests), a.plan.Waiting
 	for i := range requests {
 		requests[i].NoWait = false
 		requests[i].Owner.Ordered = false // a second turn would supersede newer runs
 	}
-	options.Wait = newHolderWait
+	options.Wait = wait
 	a.waiting = acquire.Ask(a.service.b, requests, options)
 	return &a
 }

@@ -104,7 +104,7 @@ func TestRunOfAnotherHostCancelsTheWait(t *testing.T) {
 		defer service.Close()
 		cron, err := schedule.Cron("@daily", time.UTC, time.Minute)
 		check(t, err)
-		plan := Plan{Requests: []backend.Request{request(1, backend.Run)}, Schedule: schedule.Options{Period: cron}}
+		plan := Plan{Requests: []backend.Request{request(1, backend.Run)}, Schedule: schedule.Options{Period: cron}, LockToSkip: true}
 		plan.Requests[0].NoWait = true
 		holder, err := takeFirst(t.Context(), service, plan)
 		check(t, err)

@@ -43,6 +43,8 @@ type Plan struct {
 	MinHold  time.Duration // of the first lock, and of its member
 	Pool     []string      // the members, if the first lock has a slot for each
 
+	LockToSkip bool // a start with --cron asks for its locks even if it will skip, because its report names their tokens
+
 	member backend.Request // what the requests for the members have in common
 }
 

@@ -15,7 +15,7 @@ func (p Plan) Periodic() bool { return p.Schedule != schedule.Options{} }
 // Refuse is schedule.Job.Refuse for a periodic job whose Take has failed because one of its locks is busy.
 func (a *Attempt) Refuse(ctx context.Context, cause error) (schedule.Refusal, error) {
 	var holders []backend.Holder
-	if busy := busyOf(cause); busy != nil {
+	if busy := busyOf(cause); busy != nil && !a.watched {
 		holders = busy.Holders
 	}
 	return a.jobs[0].Refuse(ctx, holders)

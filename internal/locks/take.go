@@ -37,6 +37,7 @@ type Attempt struct {
 	jobs     []*schedule.Job // of each request
 	waiting  *acquire.Attempt
 	sequence *schedule.Sequence // of the first request
+	watched  bool // the run has spent time outside the queue, so the holders that refused it may have crashed since
 
 	// After either of these, the run takes over no token from its file. It would join another script between two steps.
 	rival  bool // another script works with that token
@@ -74,10 +75,13 @@ func (a *Attempt) looking() tries {
 
 // Take returns the locks of the run in the order of the requests, with the member of a pool last. dlock acquire gets only
 // that member. If the plan allows it, Take uses a lock that is taken already. Otherwise it acquires all locks or none. The error
-// is an *acquire.LockError, ErrNoMinHold, or the cause for which ctx was cancelled. Take may be called again.
+// is an *acquire.LockError, a *SkipError, ErrNoMinHold, or the cause for which ctx was cancelled. Take may be called again.
 func (a *Attempt) Take(ctx context.Context) ([]Lock, error) {
 	if err := a.sequence.Look(ctx); err != nil {
 		return nil, a.failed(err)
+	}
+	if err := a.skipWithoutLock(ctx); err != nil {
+		return nil, err
 	}
 	locks, err := a.take(ctx)
 	if err == nil {

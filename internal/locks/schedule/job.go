@@ -20,8 +20,8 @@ type Options struct {
 	RetryFailed bool // only a success uses up the period
 }
 
-// Job is one run of a command that may be periodic. Call its methods while the lock is held, except Refuse and
-// Unstarted. The others accept nil.
+// Job is one run of a command that may be periodic. Call its methods while the lock is held, except Refuse,
+// Unstarted and those that only read. The others accept nil.
 type Job struct {
 	store   backend.PeriodStore
 	inspect func(ctx context.Context, names ...string) ([]backend.Status, error)
@@ -182,13 +182,24 @@ func (j *Job) update(ctx context.Context, limit time.Duration, e edit) error {
 	return place{j.store, j.name}.update(ctx, limit, func(rec *record, now time.Time) (bool, error) {
 		r := j.request
 		r.Started, r.waited = now, j.waited()
-		starts, history, awaited := slices.Clone(rec.Starts), slices.Clone(rec.History), rec.Awaited
-		otherZone := rec.OtherZone
+		before := rec.snapshot()
 		err := e(rec, r)
-		same := slices.Equal(starts, rec.Starts) && slices.Equal(history, rec.History) && awaited == rec.Awaited && otherZone == rec.OtherZone
 		// A write without an answer may have reached only some of the servers, so this run always repeats its own.
-		return j.claimed || !same, err
+		return j.claimed || !rec.sameJobs(before), err
 	})
+}
+
+// snapshot returns a copy for sameJobs, which later edits leave alone.
+func (rec record) snapshot() record {
+	rec.Starts = slices.Clone(rec.Starts)
+	rec.History = slices.Clone(rec.History)
+	return rec
+}
+
+// sameJobs reports whether an edit has changed nothing that is worth a write.
+func (rec record) sameJobs(before record) bool {
+	sameRuns := slices.Equal(rec.Starts, before.Starts) && slices.Equal(rec.History, before.History)
+	return sameRuns && rec.Awaited == before.Awaited && rec.OtherZone == before.OtherZone
 }
 
 // Granted notes the token with which the run holds its lock. Recording then gets at least as long as the release.
