@@ -122,7 +122,7 @@ func (a *app) choose(service *locks.Service, o *releaseOptions) (chosen backend.
 	fitting := slices.DeleteFunc(s.Holders, func(h backend.Holder) bool { return !strings.HasPrefix(h.Token, o.token.value) })
 	switch {
 	case len(fitting) == 0 && o.token.value == "":
-		return chosen, &exitError{code: exitLost, msg: "nobody holds this lock"}
+		return chosen, &exitError{code: exitLost, msg: "nobody holds this lock on " + a.askedService(service), hint: a.notHeldHint()}
 	case len(fitting) == 0:
 		return chosen, a.tokenFailed(service, o.name, o.token.value, backend.ErrLost)
 	case len(fitting) > 1:

@@ -93,15 +93,15 @@ func (a *app) tokenFailed(service *locks.Service, name, token string, err error)
 	}
 	e.msg = "the lock has expired or was released"
 	holders, err := service.Holders(context.Background(), name)
-	if err != nil {
-		return e
+	switch {
+	case err != nil:
+		e.msg += " on " + a.askedService(service)
+	case len(holders) == 0:
+		e.msg += ", or was taken elsewhere: nobody holds it on " + a.askedService(service)
+		e.hint = a.notHeldHint()
+	default:
+		e.msg += ", and is now " + status.DescribeHolders(holders, 0) + " on " + a.askedService(service)
 	}
-	if len(holders) == 0 {
-		e.msg += ", and is free now"
-		e.hint = "if somebody should hold it, check the lock name. To see all locks: " + a.settings.next("inspect")
-		return e
-	}
-	e.msg += ", and is now " + status.DescribeHolders(holders, 0)
 	for _, h := range holders {
 		if strings.HasPrefix(h.Token, token) && h.Token != token {
 			e.msg = "the token is incomplete; the lock is " + status.DescribeHolder(h)
@@ -109,4 +109,17 @@ func (a *app) tokenFailed(service *locks.Service, name, token string, err error)
 		}
 	}
 	return e
+}
+
+// askedService says where dlock looked for a lock. A user who forgot --backend or --namespace still holds it elsewhere.
+func (a *app) askedService(service *locks.Service) string {
+	name := status.DescribeService(service.Limits())
+	if namespace := lookup(a.settings.flags, "namespace").value; namespace != "" {
+		name += ", namespace " + namespace
+	}
+	return name
+}
+
+func (a *app) notHeldHint() string {
+	return "if it should be held, check the lock name, --backend and --namespace. To see all locks: " + a.settings.next("inspect")
 }
