@@ -41,12 +41,19 @@ func Problem(name string, level Level, hint, format string, args ...any) Check {
 	return Check{Name: name, Level: level, Text: fmt.Sprintf(format, args...), Hint: hint}
 }
 
-// ClockCheck compares the clock of the service with ours. A difference is not a problem, since
-// dlock never compares times of two machines.
+// ClockTolerance is how far a host's clock may be from the service's without any periodic job being refused. It allows
+// for slow answers, and for services that tell only whole seconds.
+const ClockTolerance = 10 * time.Second
+
+// ClockCheck compares the clock of the service with ours. Exclusion does not depend on that, but periodic jobs do.
 func ClockCheck(theirs, ours time.Time) Check {
 	ahead, word := theirs.Sub(ours), "ahead of"
 	if ahead < 0 {
 		ahead, word = -ahead, "behind"
+	}
+	if ahead > ClockTolerance {
+		return Problem("clock", Warn, "synchronize both clocks, for example with: timedatectl set-ntp true",
+			"%v %s this host's clock, so jobs with --cron or --once-per may refuse to start", ahead.Round(time.Second), word)
 	}
 	return Good("clock", "%v %s this host's clock, which does no harm", ahead.Round(time.Millisecond), word)
 }

@@ -89,7 +89,7 @@ func (a *app) doctor(o *doctorOptions) error {
 	if o.named {
 		jobs.Name = o.name
 	}
-	checks := doctor.Examine(ctx, b, jobs)
+	checks := append(doctor.Examine(ctx, b, jobs), checkVariables(os.Environ())...)
 	if t.File != "" {
 		checks = append(checks, doctor.CheckBackendFile(t.File, t.URL)...)
 	}

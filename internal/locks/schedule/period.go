@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/internal/text"
 )
 
@@ -91,7 +92,7 @@ func lengthOf(period string) time.Duration {
 func shortestGap(period time.Duration) time.Duration { return period / 10 * 9 }
 
 // clockTolerance returns how far a host's clock may be from the service's. Within it, hosts reach the windows in
-// their order. The lower limit allows for slow answers, and for services that tell only whole seconds.
+// their order.
 func clockTolerance(period time.Duration) time.Duration {
-	return min(max(period/2, 10*time.Second), 15*time.Minute)
+	return min(max(period/2, backend.ClockTolerance), 15*time.Minute)
 }

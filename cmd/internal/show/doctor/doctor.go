@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/dlock/dlock/backend"
@@ -61,7 +62,22 @@ func Examine(ctx context.Context, b backend.Backend, o Options) []backend.Check 
 			d.add(check)
 		}
 	}
+	if works {
+		d.checkClock(ctx)
+	}
 	return d.checks
+}
+
+// checkClock reads the service's clock as a periodic job does, unless the service has checked its clocks itself.
+func (d *doctor) checkClock(ctx context.Context) {
+	checked := slices.ContainsFunc(d.checks, func(c backend.Check) bool { return strings.HasSuffix(c.Name, "clock") })
+	store, ok := d.b.(backend.PeriodStore)
+	if checked || !ok || d.b.Limits().Kind == "file" {
+		return
+	}
+	if record, err := store.LoadPeriod(ctx, d.lock); err == nil {
+		d.add(backend.ClockCheck(record.Now, time.Now()))
+	}
 }
 
 // afterTrial corrects a check which predicts from a version or from rights that locks do not work, although they do.

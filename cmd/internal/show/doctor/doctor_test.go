@@ -188,3 +188,20 @@ func TestCheckBackendFile(t *testing.T) {
 		}
 	}
 }
+
+func TestClockThatCanStopJobs(t *testing.T) {
+	for _, c := range []struct {
+		ahead time.Duration
+		level backend.Level
+		words string
+	}{
+		{10 * time.Second, backend.OK, "10s ahead of"},
+		{11 * time.Second, backend.Warn, "11s ahead of"},
+		{-40 * time.Second, backend.Warn, "40s behind"},
+	} {
+		virtualtime.Test(t, func(t *testing.T) {
+			server := &memorytest.Server{Ahead: c.ahead}
+			wantCheck(t, Examine(t.Context(), server.Open(""), jobs), "clock", c.level, c.words)
+		})
+	}
+}
