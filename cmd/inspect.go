@@ -259,6 +259,7 @@ func (a *app) inspect(o *inspectOptions) error {
 	case o.quiet:
 		return cmp.Or(a.unreadable(r.Locks), allHeld(r.Locks))
 	case o.format == formatText && o.output == "":
+		a.mentionFcntlLocks(service)
 		for _, name := range o.names {
 			mistakes.HintElsewhere(a.ui, service.Backend(), name)
 			if path := mistakes.MeantPath(service.Limits(), name); path != "" && o.path == "" {

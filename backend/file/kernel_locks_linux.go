@@ -18,19 +18,36 @@ import (
 
 // readKernelLocks reads /proc/locks (proc_locks(5)). It shows the locks of all processes that this
 // process can see. The list is not a snapshot: a lock may be missing if others change while it is read.
-func readKernelLocks() kernelLocks {
-	data, err := os.ReadFile("/proc/locks")
+func readKernelLocks() kernelLocks { return readLocks("/proc/locks", "FLOCK") }
+
+// readLocks returns the locks of these kinds in /proc/locks, or in the fdinfo file of a descriptor.
+func readLocks(path string, kinds ...string) kernelLocks {
+	data, err := os.ReadFile(path)
 	if err != nil {
 		return nil
 	}
-	return parseKernelLocks(string(data))
+	return parseKernelLocks(strings.ReplaceAll(string(data), "lock:", ""), kinds...)
+}
+
+// listedFcntlHolders returns the processes that /proc/locks shows with an fcntl(2) lock on a file.
+func listedFcntlHolders(file inode) (pids []int) {
+	for _, k := range readLocks("/proc/locks", "POSIX", "OFDLCK")[file] {
+		switch {
+		case k.waiting:
+		case k.pid < 0: // the lock belongs to an open file
+			pids = append(pids, k.withOpener(file, "OFDLCK").pid)
+		default:
+			pids = append(pids, k.pid)
+		}
+	}
+	return pids
 }
 
 // parseKernelLocks parses lines such as
 //
 //	1: FLOCK  ADVISORY  WRITE 4242 08:01:131099 0 EOF
 //	1: -> FLOCK  ADVISORY  WRITE 4243 08:01:131099 0 EOF
-func parseKernelLocks(text string) kernelLocks {
+func parseKernelLocks(text string, kinds ...string) kernelLocks {
 	locks := kernelLocks{}
 	for line := range strings.Lines(text) {
 		fields := strings.Fields(line)
@@ -38,7 +55,7 @@ func parseKernelLocks(text string) kernelLocks {
 		if waiting {
 			fields = append(fields[:1], fields[2:]...)
 		}
-		if len(fields) < 6 || fields[1] != "FLOCK" {
+		if len(fields) < 6 || !slices.Contains(kinds, fields[1]) {
 			continue
 		}
 		pid, err := strconv.Atoi(fields[4])
@@ -79,13 +96,17 @@ func (k kernelLock) withLivingProcess(file inode) kernelLock {
 	if k.waiting || !errors.Is(unix.Kill(k.pid, 0), unix.ESRCH) {
 		return k
 	}
+	return k.withOpener(file, "FLOCK")
+}
+
+// withOpener returns the lock with the oldest process that has its descriptor, if there is one.
+func (k kernelLock) withOpener(file inode, kind string) kernelLock {
 	processes, _ := proc.List()
 	slices.SortFunc(processes, func(a, b proc.Process) int { return cmp.Or(cmp.Compare(a.Start, b.Start), a.PID-b.PID) })
 	for _, p := range processes {
 		descriptors, _ := filepath.Glob("/proc/" + strconv.Itoa(p.PID) + "/fdinfo/*")
 		for _, path := range descriptors {
-			info, _ := os.ReadFile(path)
-			if slices.Contains(parseKernelLocks(strings.ReplaceAll(string(info), "lock:", ""))[file], k) {
+			if slices.Contains(readLocks(path, kind)[file], k) {
 				k.pid = p.PID
 				return k
 			}

@@ -36,7 +36,7 @@ func TestParseKernelLocks(t *testing.T) {
 		{8, 1, 131099}:  {{pid: 4242}, {pid: 4243, waiting: true}, {pid: 4244, shared: true, waiting: true}},
 		{0xfe, 0x0a, 7}: {{pid: -1, shared: true}},
 	}
-	if got := parseKernelLocks(text); !reflect.DeepEqual(got, want) {
+	if got := parseKernelLocks(text, "FLOCK"); !reflect.DeepEqual(got, want) {
 		t.Errorf("got  %v\nwant %v", got, want)
 	}
 }
@@ -44,7 +44,7 @@ func TestParseKernelLocks(t *testing.T) {
 func FuzzParseKernelLocks(f *testing.F) {
 	f.Add("1: FLOCK  ADVISORY  WRITE 4242 08:01:131099 0 EOF\n1: -> FLOCK  ADVISORY  READ 4243 08:01:131099 0 EOF\n")
 	f.Add("->\n: ->\n1: -> FLOCK")
-	f.Fuzz(func(t *testing.T, text string) { parseKernelLocks(text) })
+	f.Fuzz(func(t *testing.T, text string) { parseKernelLocks(text, "FLOCK") })
 }
 
 // TestWaiterNoticesAReplacedLockFile replaces the lock file while a waiter waits for a detached lock to end.

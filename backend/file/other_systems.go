@@ -15,3 +15,6 @@ func listsAllLocks(string) bool { return false }
 
 // withLivingProcess returns k, since this system does not list descriptors.
 func (k kernelLock) withLivingProcess(inode) kernelLock { return k }
+
+// listedFcntlHolders returns nil, since this system does not list its locks.
+func listedFcntlHolders(inode) []int { return nil }
