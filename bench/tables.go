@@ -71,13 +71,13 @@ func Columns() []Column {
 		{"TURNS", "how often a waiting client got the lock from the one before"},
 		{"RUNS/S", "dlock run processes that finished per second"},
 		{"VS FLOCK", "P50 divided by that of flock(1), if flock is installed"},
-		{"TTL", "lease of the killed run. Most services free the lock after it"},
+		{"TTL", "lease of the killed run; its guard normally releases it sooner"},
 		{"KILLS", "how often a dlock run was killed"},
 		{"P50, P90, P99", "50, 90 and 99 % of all cases took at most this long"},
 		{"MAX", "the longest case"},
 		{"FAIRNESS", "1 if all clients got the lock equally often, else less"},
 		{"DRAIN", "time to serve all waiters, divided by the time of their jobs"},
-		{"REQUESTS", "requests per turn, as counted by the service for all its users"},
+		{"REQUESTS", "requests the server received per turn (etcd, Consul: writes)"},
 	}
 }
 

@@ -39,7 +39,7 @@ func (n *Node) Settings(ctx context.Context) []backend.Check {
 	return n.b.checkNode(ctx, n.b.client(), n.Address()+": ")
 }
 
-// Requests returns the number of commands that the server has executed.
+// Requests returns the number of requests that the server has received.
 func (n *Node) Requests(ctx context.Context) (uint64, error) { return n.b.Requests(ctx) }
 
 // Keys returns the keys of a lock: the one that is the lock, which other programs use too, one for

@@ -14,7 +14,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -127,26 +126,22 @@ var (
 	_ backend.Forgetter = (*Backend)(nil)
 )
 
-// Requests returns the number of commands that the server has executed, including those inside scripts. A
-// cluster does not count them.
+// Requests returns how often the server has read from a client. Its count of commands would include those inside
+// scripts. A cluster does not count requests.
 func (b *Backend) Requests(ctx context.Context) (uint64, error) {
 	client, ok := b.client().(*redis.Client)
 	if !ok {
 		return 0, fmt.Errorf("%w: the commands of a cluster are not counted", backend.ErrUnsupported)
 	}
-	info, err := client.Info(ctx, "commandstats").Result()
+	info, err := client.Info(ctx, "stats").Result()
 	if err != nil {
 		return 0, b.translate(err)
 	}
-	var sum uint64
-	for line := range strings.Lines(info) { // cmdstat_set:calls=3,usec=…
-		if _, rest, ok := strings.Cut(line, ":calls="); ok {
-			calls, _, _ := strings.Cut(rest, ",")
-			n, _ := strconv.ParseUint(calls, 10, 64)
-			sum += n
-		}
+	n, err := strconv.ParseUint(field(info, "total_reads_processed"), 10, 64)
+	if err != nil {
+		return 0, fmt.Errorf("%w: this server does not count requests", backend.ErrUnsupported)
 	}
-	return sum, nil
+	return n, nil
 }
 
 // Forget removes the keys of a free lock.

@@ -124,3 +124,19 @@ func BenchmarkUncontended(b *testing.B) {
 		}
 	}
 }
+
+func TestScriptCountsAsOneRequest(t *testing.T) {
+	server := redistest.Start(t)
+	b := open(t, server.URL(), "")
+	before, err := b.Requests(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	const inside = 1000
+	if err := server.Client().Eval(t.Context(), "for i = 1, ARGV[1] do redis.call('get', 'k') end return 1", nil, inside).Err(); err != nil {
+		t.Fatal(err)
+	}
+	if after, err := b.Requests(t.Context()); err != nil || after-before < 2 || after-before >= inside {
+		t.Errorf("a connection with one script counts as %d requests, %v", after-before, err)
+	}
+}

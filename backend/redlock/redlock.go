@@ -106,7 +106,7 @@ func (b *Backend) Locate(name string) []backend.Location {
 	return list
 }
 
-// Requests returns the number of commands that all servers have executed.
+// Requests returns the number of requests that all servers have received.
 func (b *Backend) Requests(ctx context.Context) (sum uint64, err error) {
 	for _, s := range b.servers {
 		n, err := s.Requests(ctx)

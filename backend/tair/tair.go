@@ -86,7 +86,7 @@ func (b *Backend) Limits() backend.Limits {
 	}
 }
 
-// Requests returns the number of commands that the server has executed.
+// Requests returns the number of requests that the server has received.
 func (b *Backend) Requests(ctx context.Context) (uint64, error) { return b.node.Requests(ctx) }
 
 // Locate returns the server, the database and the key of a lock.
