@@ -3,6 +3,10 @@
 version: 2
 project_name: dlock
 
+# If a commit is tagged both v1.2.3-rc.1 and v1.2.3, publish the final release.
+git:
+  prerelease_suffix: "-"
+
 before:
   hooks:
     - ./tools/compress-man

@@ -74,3 +74,17 @@ func TestPackagesSortByAge(t *testing.T) {
 		older = newer
 	}
 }
+
+// goreleaser publishes the first of a commit's tags, as git sorts them with the configured suffix.
+func TestFinalTagBeatsItsCandidate(t *testing.T) {
+	integration.Needs(t, "git")
+	const script = `suffix=$(sed -n 's/^  prerelease_suffix: "\(.*\)"/\1/p' ../../goreleaser.yaml)
+		cd "$0"; git init -qb main; git -c user.name=a -c user.email=a@b commit -qm a --allow-empty
+		git tag v1.2.3-rc.1; git tag v1.2.3
+		git -c versionsort.suffix="$suffix" tag --points-at HEAD --sort -version:refname`
+	c := exec.Command("sh", "-ec", script, t.TempDir())
+	c.Env = []string{"PATH=" + os.Getenv("PATH")}
+	if out, err := c.CombinedOutput(); err != nil || !strings.HasPrefix(string(out), "v1.2.3\n") {
+		t.Errorf("%v\n%s", err, out)
+	}
+}
