@@ -15,6 +15,7 @@ import (
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/consultest"
 	"github.com/dlock/dlock/backend/backendtest/etcdtest"
+	"github.com/dlock/dlock/backend/backendtest/internal/seeded"
 	"github.com/dlock/dlock/backend/backendtest/relay"
 	"github.com/dlock/dlock/backend/backendtest/tairtest"
 	"github.com/dlock/dlock/backend/backendtest/zktest"
@@ -193,7 +194,7 @@ type survival struct {
 
 func newSurvival(t *testing.T, at setup, seed uint64) *survival {
 	return &survival{
-		jobs: jobs{t: t, dir: t.TempDir()}, setup: at, seed: seed, random: rand.New(rand.NewPCG(seed, 0)),
+		jobs: jobs{t: t, dir: t.TempDir()}, setup: at, seed: seed, random: seeded.Random(seed, t.Name(), 0),
 	}
 }
 
@@ -210,7 +211,7 @@ func (s *survival) run(lanes []lane, strike func()) {
 	}()
 	for lock, l := range lanes {
 		for host := range l.hosts {
-			random := rand.New(rand.NewPCG(s.seed, uint64(1+10*lock+host)))
+			random := seeded.Random(s.seed, s.t.Name(), 1+10*lock+host)
 			hosts.Go(func() { s.host(lock, l, random, calm) })
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/backend/backendtest/internal/seeded"
 	"github.com/dlock/dlock/backend/backendtest/relay"
 	"github.com/dlock/dlock/backend/backendtest/torture/resource"
 )
@@ -222,8 +223,8 @@ func (r *run) findings() int {
 	return n
 }
 
-// random is the chance of one part of the run: the same for the same seed.
-func (r *run) random(part int) *rand.Rand { return rand.New(rand.NewPCG(r.Seed, uint64(part))) }
+// random is the chance of one part of the run: the same for the same seed and service name.
+func (r *run) random(part int) *rand.Rand { return seeded.Random(r.Seed, r.Service.Name, part) }
 
 func (r *run) stopped() bool {
 	select {
