@@ -23,6 +23,7 @@ const (
 type link struct {
 	client, server net.Conn
 	asked          atomic.Bool // the client was the last to send
+	silent         atomic.Bool // see Request.Silence
 }
 
 func (l *link) close() {
@@ -58,6 +59,7 @@ func (r *Relay) connect(l net.Listener, client net.Conn) {
 	ways.Go(func() { r.pass(c, Requests, server, client) })
 	ways.Go(func() { r.pass(c, Replies, client, server) })
 	ways.Wait()
+	c.close()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	delete(r.links, c)
@@ -98,11 +100,16 @@ func (r *Relay) pass(l *link, way Way, to, from net.Conn) {
 		}
 	}()
 	for c := range chunks {
-		if r.wait(way, c) {
+		if see := r.intercept.Load(); see != nil && way == Requests && !l.silent.Load() {
+			(*see)(Request{c.data, l})
+		}
+		if r.wait(way, c) && !l.silent.Load() {
 			_, _ = to.Write(c.data) // an error means that this side has ended, which its own way tells
 		}
 	}
-	to.Close()
+	if !l.silent.Load() {
+		to.Close()
+	}
 }
 
 // wait waits until a chunk may go on, and reports whether it does or is lost. An order does

@@ -18,11 +18,12 @@ import (
 // Relay passes connections on to one server until it is told to do something else. The
 // last order counts, for open connections and for new ones.
 type Relay struct {
-	t        testing.TB
-	addr     string
-	upstream atomic.Pointer[string]
-	awaits   atomic.Bool  // see AwaitServer
-	requests atomic.Int64 // see Requests
+	t         testing.TB
+	addr      string
+	upstream  atomic.Pointer[string]
+	awaits    atomic.Bool  // see AwaitServer
+	requests  atomic.Int64 // see Requests
+	intercept atomic.Pointer[func(Request)]
 
 	mu       sync.Mutex
 	listener net.Listener // nil while the relay refuses
