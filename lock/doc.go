@@ -8,8 +8,9 @@
 // # Many goroutines on one lock
 //
 // For each open service and name, at most eight goroutines ask the service at a time. The others queue in the process, and
-// ask in the order of their arrival. Those that ask at almost the same moment may swap places. Holders do not count, so any
-// number of readers or slots can hold the lock together. A call with [Options.NoWait] never queues.
+// ask in the order of their arrival. Those that ask at almost the same moment may swap places, but if the service has a
+// queue, at most seven later goroutines pass any one, so readers cannot starve a writer. Any number of readers or slots can
+// hold the lock together. A call with [Options.NoWait] never queues.
 //
 // Other processes can pass the goroutines that queue in the process, and dlock inspect does not show these.
 //

@@ -15,78 +15,84 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/backendtest/memorytest"
+	"github.com/dlock/dlock/internal/boottime/virtualtime"
 )
 
 func memory() backend.Backend { return new(memorytest.Server).Open("") }
 
 func TestZeroOptionsExclude(t *testing.T) {
-	b := memory()
-	var (
-		all    sync.WaitGroup
-		inside atomic.Int32
-		fence  atomic.Uint64
-	)
-	for range 20 {
-		all.Go(func() {
-			err := Do(t.Context(), b, "j", Options{}, func(_ context.Context, l *Lock) error {
-				defer inside.Add(-1)
-				if n, before := inside.Add(1), fence.Swap(l.Fence()); n != 1 || before >= l.Fence() {
-					t.Errorf("%d holders, fencing token %d after %d", n, l.Fence(), before)
+	virtualtime.Test(t, func(t *testing.T) {
+		b := memory()
+		var (
+			all    sync.WaitGroup
+			inside atomic.Int32
+			fence  atomic.Uint64
+		)
+		for range 20 {
+			all.Go(func() {
+				err := Do(t.Context(), b, "j", Options{}, func(_ context.Context, l *Lock) error {
+					defer inside.Add(-1)
+					if n, before := inside.Add(1), fence.Swap(l.Fence()); n != 1 || before >= l.Fence() {
+						t.Errorf("%d holders, fencing token %d after %d", n, l.Fence(), before)
+					}
+					runtime.Gosched()
+					return nil
+				})
+				if err != nil {
+					t.Error(err)
 				}
-				runtime.Gosched()
-				return nil
 			})
-			if err != nil {
-				t.Error(err)
-			}
-		})
-	}
-	all.Wait()
+		}
+		all.Wait()
+	})
 }
 
 func TestContextEndsBeforeTheLease(t *testing.T) {
-	t.Parallel()
-	var down atomic.Bool
-	b := (&memorytest.Server{Fail: func(bool) error {
-		if down.Load() {
-			return backend.ErrUnavailable
+	virtualtime.Test(t, func(t *testing.T) {
+		var down atomic.Bool
+		b := (&memorytest.Server{Fail: func(bool) error {
+			if down.Load() {
+				return backend.ErrUnavailable
+			}
+			return nil
+		}}).Open("")
+		err := Do(t.Context(), b, "j", Options{TTL: 6 * time.Second}, func(ctx context.Context, _ *Lock) error {
+			down.Store(true)
+			<-ctx.Done()
+			down.Store(false)
+			if _, err := Acquire(t.Context(), b, "j", Options{NoWait: true}); !errors.Is(err, ErrBusy) || !errors.Is(context.Cause(ctx), ErrLost) {
+				t.Errorf("the context ended with %v, and another caller got %v", context.Cause(ctx), err)
+			}
+			return nil
+		})
+		if !errors.Is(err, ErrLost) {
+			t.Errorf("got %v, want ErrLost", err)
 		}
-		return nil
-	}}).Open("")
-	err := Do(t.Context(), b, "j", Options{TTL: 6 * time.Second}, func(ctx context.Context, _ *Lock) error {
-		down.Store(true)
-		<-ctx.Done()
-		down.Store(false)
-		if _, err := Acquire(t.Context(), b, "j", Options{NoWait: true}); !errors.Is(err, ErrBusy) || !errors.Is(context.Cause(ctx), ErrLost) {
-			t.Errorf("the context ended with %v, and another caller got %v", context.Cause(ctx), err)
-		}
-		return nil
 	})
-	if !errors.Is(err, ErrLost) {
-		t.Errorf("got %v, want ErrLost", err)
-	}
 }
 
 func TestLockOutlivesTheContextOfItsWait(t *testing.T) {
-	b := memory()
-	ctx, cancel := context.WithCancel(t.Context())
-	l, err := Acquire(ctx, b, "j", Options{})
-	cancel()
-	if err != nil || l.Context().Err() != nil {
-		t.Fatalf("%v, context: %v", err, l.Context().Err())
-	}
-	brief, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
-	defer cancel()
-	_, err = Acquire(brief, b, "j", Options{})
-	busy, _ := errors.AsType[*backend.BusyError](err)
-	if !errors.Is(err, context.DeadlineExceeded) || !errors.Is(err, ErrBusy) || busy == nil || !strings.Contains(err.Error(), busy.Holders[0].Owner.Host) {
-		t.Errorf("a second caller got %v", err)
-	}
-	for _, l := range []*Lock{l, l, {}, nil} {
-		if err := l.Release(ctx); err != nil || !errors.Is(context.Cause(l.Context()), ErrReleased) {
-			t.Errorf("release: %v, context: %v", err, context.Cause(l.Context()))
+	virtualtime.Test(t, func(t *testing.T) {
+		b := memory()
+		ctx, cancel := context.WithCancel(t.Context())
+		l, err := Acquire(ctx, b, "j", Options{})
+		cancel()
+		if err != nil || l.Context().Err() != nil {
+			t.Fatalf("%v, context: %v", err, l.Context().Err())
 		}
-	}
+		brief, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
+		defer cancel()
+		_, err = Acquire(brief, b, "j", Options{})
+		busy, _ := errors.AsType[*backend.BusyError](err)
+		if !errors.Is(err, context.DeadlineExceeded) || !errors.Is(err, ErrBusy) || busy == nil || !strings.Contains(err.Error(), busy.Holders[0].Owner.Host) {
+			t.Errorf("a second caller got %v", err)
+		}
+		for _, l := range []*Lock{l, l, {}, nil} {
+			if err := l.Release(ctx); err != nil || !errors.Is(context.Cause(l.Context()), ErrReleased) {
+				t.Errorf("release: %v, context: %v", err, context.Cause(l.Context()))
+			}
+		}
+	})
 }
 
 func TestPanicReleases(t *testing.T) {

@@ -26,10 +26,24 @@ const (
 // answer, so their number adds no requests.
 type queue struct {
 	queueKey
-	users   int           // protected by queuesMu
-	asking  chan struct{} // a semaphore. A channel serves its senders in order
+	line    []*ticket     // in order of arrival; the first mostAsking may ask. Protected by queuesMu
 	looking chan struct{} // a mutex that a context can interrupt
 	last    atomic.Pointer[answer]
+}
+
+// ticket is the position of one goroutine in a queue.
+type ticket struct {
+	called chan struct{} // closed when it may ask
+	served bool          // it has got the lock, and stays in line only until those before it have left
+}
+
+func (t *ticket) mayAsk() bool {
+	select {
+	case <-t.called:
+		return true
+	default:
+		return false
+	}
 }
 
 type queueKey struct {
@@ -49,16 +63,15 @@ var (
 )
 
 // takeInOrder is locks.Attempt.Take, after the goroutines that came earlier have asked for the lock.
-func takeInOrder(ctx context.Context, service *locks.Service, req backend.Request) ([]locks.Lock, error) {
+func takeInOrder(ctx context.Context, service *locks.Service, req backend.Request) (taken []locks.Lock, _ error) {
 	plan := locks.Plan{Requests: []backend.Request{req}}
 	if b := service.Backend(); !req.NoWait && reflect.ValueOf(b).Comparable() { // a map panics with other keys
-		q := join(b, req)
-		defer q.leave()
-		answered, err := q.await(ctx, service)
+		q, own := join(b, req)
+		answered, err := q.await(ctx, service, own)
 		if err != nil {
 			return nil, err
 		}
-		defer func() { <-q.asking }()
+		defer func() { q.leave(own, len(taken) > 0 && !b.Limits().Unordered) }()
 		if answered { // this wait must outlast any outage, as one with a deadline does
 			var cancel context.CancelFunc
 			ctx, cancel = context.WithTimeout(ctx, century)
@@ -73,7 +86,7 @@ func takeInOrder(ctx context.Context, service *locks.Service, req backend.Reques
 	return attempt.Take(ctx)
 }
 
-func join(b backend.Backend, req backend.Request) *queue {
+func join(b backend.Backend, req backend.Request) (*queue, *ticket) {
 	key := queueKey{service: b, name: req.Name}
 	if b.Limits().Unordered {
 		key.mode = req.Mode
@@ -82,29 +95,49 @@ func join(b backend.Backend, req backend.Request) *queue {
 	defer queuesMu.Unlock()
 	q := queues[key]
 	if q == nil {
-		q = &queue{queueKey: key, asking: make(chan struct{}, mostAsking), looking: make(chan struct{}, 1)}
+		q = &queue{queueKey: key, looking: make(chan struct{}, 1)}
 		q.last.Store(&answer{})
 		queues[key] = q
 	}
-	q.users++
-	return q
+	own := &ticket{called: make(chan struct{})}
+	q.line = append(q.line, own)
+	q.call()
+	return q, own
 }
 
-func (q *queue) leave() {
+// leave makes room for the next goroutine. One that was served out of order makes room only after those that it has
+// passed. Otherwise, any number could pass a goroutine whose request is slow.
+func (q *queue) leave(own *ticket, served bool) {
 	queuesMu.Lock()
 	defer queuesMu.Unlock()
-	if q.users--; q.users == 0 {
+	own.served = served
+	if !served {
+		i := slices.Index(q.line, own)
+		q.line = slices.Delete(q.line, i, i+1)
+	}
+	for len(q.line) > 0 && q.line[0].served {
+		q.line = q.line[1:]
+	}
+	q.call()
+	if len(q.line) == 0 {
 		delete(queues, q.queueKey)
 	}
 }
 
+// call lets the first goroutines ask. The caller holds queuesMu.
+func (q *queue) call() {
+	for _, t := range q.line[:min(mostAsking, len(q.line))] {
+		if !t.mayAsk() {
+			close(t.called)
+		}
+	}
+}
+
 // await blocks until this goroutine may ask, and reports whether the service has answered meanwhile. Without any answer, it
-// gives up when a goroutine that asks would.
-func (q *queue) await(ctx context.Context, service *locks.Service) (answered bool, err error) {
-	select {
-	case q.asking <- struct{}{}:
+// gives up when a goroutine that asks would. After an error, it has left the queue.
+func (q *queue) await(ctx context.Context, service *locks.Service, own *ticket) (answered bool, err error) {
+	if own.mayAsk() {
 		return false, nil
-	default:
 	}
 	arrived, limits, down := time.Now(), service.Limits(), make(chan error, 1)
 	ctx, stop := context.WithCancel(ctx)
@@ -116,11 +149,13 @@ func (q *queue) await(ctx context.Context, service *locks.Service) (answered boo
 		}
 	}()
 	select {
-	case q.asking <- struct{}{}:
+	case <-own.called:
 		return arrived.Sub(q.last.Load().at) <= recent, nil
 	case err := <-down:
+		q.leave(own, false)
 		return false, err
 	case <-ctx.Done():
+		q.leave(own, false)
 		return false, q.explain(ctx)
 	}
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/dlock/dlock/internal/boottime/virtualtime"
 )
 
-const crowdSize = 5 * mostAsking
+const crowdSize = 3 * mostAsking
 
 var (
 	reader = Options{Mode: backend.Mode{Kind: backend.Shared}}
@@ -167,6 +167,32 @@ func TestWriterAmongReadersKeepsItsPlace(t *testing.T) {
 	})
 }
 
+// slowWriters is a service that exclusive requests take a second to reach.
+type slowWriters struct{ backend.Backend }
+
+func (s slowWriters) Acquire(ctx context.Context, req backend.Request) (backend.Hold, error) {
+	if req.Mode.Kind == backend.Exclusive {
+		time.Sleep(time.Second)
+	}
+	return s.Backend.Acquire(ctx, req)
+}
+
+func TestFewReadersPassASlowWriter(t *testing.T) {
+	inCrowd(t, func(t *testing.T, c *crowd) {
+		c.Backend = slowWriters{c.Backend}
+		var passed atomic.Int32
+		c.start(t.Context(), 1, writer, func(_ int, err error) {
+			if n := passed.Load(); err != nil || n >= mostAsking {
+				t.Errorf("the writer came after %d later readers: %v", n, err)
+			}
+		})
+		c.start(t.Context(), crowdSize, reader, func(i int, err error) {
+			c.wants()(i, err)
+			passed.Add(1)
+		})
+	})
+}
+
 func TestCrowdDelaysNobodyElse(t *testing.T) {
 	inCrowd(t, func(t *testing.T, c *crowd) {
 		holder := c.hold(writer)
@@ -251,7 +277,7 @@ func TestCrowdOutlastsAnOutageAfterAnAnswer(t *testing.T) {
 		c.start(t.Context(), crowdSize, writer, c.wants())
 		c.down.Store(true)
 		cancel() // so the next ones begin to ask during the outage
-		time.Sleep(5 * time.Minute)
+		time.Sleep(90 * time.Second) // without the earlier answer, they would give up after a minute
 		c.down.Store(false)
 		c.release(holder)
 	})
