@@ -28,6 +28,7 @@ type build struct {
 	needs     time.Duration
 	cancelled time.Duration // after it has asked, if it still waits
 	delay     time.Duration // of each request for the record
+	limit     int           // --max-waiters
 }
 
 func (b build) request(pid int) backend.Request {
@@ -49,7 +50,7 @@ func (b build) play(t *testing.T, server *memorytest.Server, pid int, started fu
 	if b.cancelled > 0 {
 		ctx = cancelAfter(t, b.cancelled)
 	}
-	taken, err := ask(t, s, b.request(pid), acquire.Options{}).Take(ctx)
+	taken, err := ask(t, s, b.request(pid), acquire.Options{MaxWaiters: b.limit}).Take(ctx)
 	if err == nil {
 		defer Undo(taken)
 		time.Sleep(b.slow)
@@ -57,7 +58,10 @@ func (b build) play(t *testing.T, server *memorytest.Server, pid int, started fu
 	}
 	_, replaced := errors.AsType[*acquire.ReplacedError](err)
 	_, outdated := errors.AsType[*schedule.OutdatedError](err)
+	_, full := errors.AsType[*acquire.QueueFullError](err)
 	switch {
+	case full:
+		return "full"
 	case replaced:
 		return "left"
 	case outdated:
@@ -126,6 +130,30 @@ func TestNumbersDecideWhichRunIsNewer(t *testing.T) {
 	} {
 		if _, ends := playAll(t, c.builds); strings.Join(ends, " ") != c.want {
 			t.Errorf("%s: %q, want %s", name, ends, c.want)
+		}
+	}
+}
+
+func TestLowerNumbersDoNotFillTheQueue(t *testing.T) {
+	for name, c := range map[string]struct {
+		cancelled, waiting int
+		flag, want         string
+	}{
+		"a lower one waits":   {42, 41, "supersede", "done"},
+		"with --replace":      {42, 41, "replace", "done"},
+		"both have yielded":   {45, 41, "supersede", "done"},
+		"an equal one waits":  {45, 43, "supersede", "full"},
+		"a higher one waits":  {45, 44, "supersede", "full"},
+		"without --supersede": {42, 41, "", "full"},
+	} {
+		_, ends := playAll(t, []build{
+			{needs: 5 * time.Minute},
+			{number: c.cancelled, flag: "supersede", asks: time.Second, cancelled: time.Second},
+			{number: c.waiting, flag: "supersede", asks: 5 * time.Second},
+			{number: 43, flag: c.flag, asks: 5500 * time.Millisecond, limit: 1},
+		})
+		if ends[3] != c.want {
+			t.Errorf("%s: %q, want %s for build 43", name, ends, c.want)
 		}
 	}
 }

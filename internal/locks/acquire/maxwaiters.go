@@ -6,6 +6,7 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/internal/locks/owner"
+	"github.com/dlock/dlock/internal/locks/schedule"
 )
 
 const (
@@ -22,12 +23,17 @@ const (
 type queueLimit struct {
 	most   int // 0: no limit
 	joined time.Time
-	expiry time.Duration // a waiter that is still listed so long after joined has renewed its lease
+	expiry time.Duration   // a waiter that is still listed so long after joined has renewed its lease
+	number schedule.Number // with --supersede or --replace: waiters with lower numbers do not count
 }
 
 // newQueueLimit assumes that the others have the default TTL or that of req. Consul keeps a session for twice its TTL.
 func newQueueLimit(most int, req backend.Request) queueLimit {
-	return queueLimit{most, time.Now(), max(deadWaiterStays, 2*req.WaitingTTL()+listedWithin)}
+	q := queueLimit{most: most, joined: time.Now(), expiry: max(deadWaiterStays, 2*req.WaitingTTL()+listedWithin)}
+	if competes(req.Owner) {
+		q.number = schedule.Number(req.Owner.Sequence)
+	}
+	return q
 }
 
 // LimitQueue enforces Options.MaxWaiters for a queue that spans several locks. It calls leave with a *QueueFullError.
@@ -79,6 +85,9 @@ func (q queueLimit) check(v view) error {
 }
 
 func (q queueLimit) counts(w backend.Waiter) bool {
+	if q.number.Compare(schedule.Number(w.Owner.Sequence)) > 0 {
+		return false
+	}
 	if state := stateOf(w); state != owner.Unknown {
 		return state == owner.Running
 	}
