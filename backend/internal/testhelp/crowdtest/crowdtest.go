@@ -20,7 +20,9 @@ func Run(t *testing.T, n int, b, other backend.Backend) {
 	var waiting, ended sync.WaitGroup
 	holds, inside := make([]backend.Hold, n), make([]atomic.Bool, n)
 	request := func(lock int) backend.Request {
-		return backendtest.Request(fmt.Sprint("j", lock), backendtest.Exclusive)
+		req := backendtest.Request(fmt.Sprint("j", lock), backendtest.Exclusive)
+		req.TTL = 3 * backendtest.Patience // longer than the test, since nothing renews the holders in the background
+		return req
 	}
 	wait := func(lock int) {
 		req, begun := request(lock), sync.OnceFunc(waiting.Done)
