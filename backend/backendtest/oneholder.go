@@ -9,7 +9,7 @@ import (
 	"github.com/dlock/dlock/internal/boottime"
 )
 
-// faults lists the tests for which the service can change its data behind the back of its clients.
+// faults lists the tests that need access to the data or the connections of the service.
 func (s Service) faults(l backend.Limits) (tests []test) {
 	if s.Wipe != nil {
 		tests = append(tests,
@@ -18,6 +18,9 @@ func (s Service) faults(l backend.Limits) (tests []test) {
 	}
 	if s.Wipe != nil && !l.Unordered && !l.NoDeadline {
 		tests = append(tests, test{"a waiter honours the longer lease of the waiter ahead", vanishedAfterHandOver, nil})
+	}
+	if s.DialVia != nil {
+		tests = append(tests, test{"a lease counts from the request", leaseCountsFromRequest, nil})
 	}
 	if s.Newer != nil {
 		tests = append(tests, test{"a newer format is refused and left alone", newerFormat, nil})

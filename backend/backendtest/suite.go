@@ -20,6 +20,10 @@ type Service struct {
 	// closes the client.
 	Dial func(namespace string) backend.Backend
 
+	// DialVia returns a new client that connects to via(addr) instead of each server's own host:port. It is nil if the
+	// service needs no network.
+	DialVia func(via func(addr string) string) backend.Backend
+
 	// InLine waits until the order of the first n waiters is final. It is nil if the order is
 	// final as soon as Inspect shows a waiter.
 	InLine func(name string, n int)
@@ -86,7 +90,7 @@ func conformance(limits backend.Limits) []test {
 		{"a repeated request changes nothing", repeatedRequest, nil},
 		{"a second release is a loss", secondRelease, nil},
 		{"fencing tokens grow", fencesGrow, nil},
-		{"a lease starts before its request", leases, nil},
+		{"a lease fits its request", leases, nil},
 		{"first come, first served", waitersGetInInOrder, needs(queue)},
 		{"an exclusive waiter is not starved by shared holders", writerIsNotStarved, needs(shared, queue)},
 		{"adjacent waiters of one mode get the lock together", readersEnterTogether, needs(shared, slots, queue)},

@@ -35,6 +35,9 @@ func TestConformance(t *testing.T) {
 				root, c := "test/"+strconv.Itoa(n)+"/x", server.Client()
 				return backendtest.Service{
 					Dial: func(namespace string) backend.Backend { return open(t, server.URL()+"/"+root, namespace) },
+					DialVia: func(via func(string) string) backend.Backend {
+						return open(t, "consul://"+via(server.Addr())+"/"+root, namespace)
+					},
 					Wipe: func() { apply(t, c, &api.KVTxnOp{Verb: api.KVDeleteTree, Key: root}) },
 					Newer: func(name string) {
 						edit(t, c, path.Join(root, namespace)+".dlock/"+name+"/", `"version":1`, `"version":99`)

@@ -30,6 +30,9 @@ func TestConformance(t *testing.T) {
 				o.Namespace = namespace
 				return etcd.New(o)
 			},
+			DialVia: func(via func(string) string) backend.Backend {
+				return etcd.New(options(t, "etcd://"+via(server.Addr())+"/relayed"))
+			},
 			Wipe:  func() { server.Post("kv/deleterange", below(opts.Prefix)) },
 			Newer: func(name string) { edit(t, server, opts.Prefix+"/dlock/"+name, `"version":1`, `"version":99`) },
 		}

@@ -153,9 +153,21 @@ func FuzzKubeconfig(f *testing.F) {
 	f.Add(config, "one")
 	f.Add("", "")
 	f.Add(`{"users": [{"user": {"client-key-data": "%"}}], "contexts": [{}], "clusters": [{}]}`, "")
-	f.Fuzz(func(_ *testing.T, text, context string) {
-		if k, err := parseKubeconfig(text, "/nonexistent"); err == nil {
-			_, _ = k.cluster(context)
+	f.Add(`{"users": [{"user": {"token": "t"}}], "contexts": [{}], "clusters": [{"cluster": {"server": "http://u:p@h"}}]}`, "")
+	f.Fuzz(func(t *testing.T, text, context string) {
+		k, err := parseKubeconfig(text, "/nonexistent")
+		if err != nil {
+			return
+		}
+		c, err := k.cluster(context)
+		if err != nil {
+			return
+		}
+		if strings.Contains(c.server, "@") {
+			t.Errorf("messages would show the login in %s", c.server)
+		}
+		if !strings.HasPrefix(c.server, "https://") && (c.token+c.tokenFile != "" || c.plugin != nil) {
+			t.Errorf("%s would get a token without TLS", c.server)
 		}
 	})
 }

@@ -34,6 +34,10 @@ func TestConformance(t *testing.T) {
 		path := strings.Replace(leases, "jobs", fmt.Sprint("n", namespaces), 1)
 		return backendtest.Service{
 			Dial: func(prefix string) backend.Backend { return open(t, url, prefix) },
+			DialVia: func(via func(string) string) backend.Backend {
+				place, _, _ := strings.Cut(url, "?")
+				return open(t, place+"?kubeconfig="+server.Kubeconfig(via(server.Addr()), k8stest.Admin), "")
+			},
 			Wipe: func() { server.Do(http.MethodDelete, path, nil) },
 			Newer: func(name string) {
 				newer := map[string]any{"annotations": map[string]string{annotation: `{"version":99}`}}

@@ -39,7 +39,10 @@ func TestConformance(t *testing.T) {
 				return backendtest.Service{
 					Dial:  func(namespace string) backend.Backend { return open(t, address, namespace) },
 					Crash: func(_ backend.Backend, h backend.Hold) { crash(h) },
-					Wipe:  func() { server.Do("DROP TABLE " + name + ".dlock_lock") },
+					DialVia: func(via func(string) string) backend.Backend {
+						return open(t, strings.Replace(address, server.Addr(), via(server.Addr()), 1), "dlock")
+					},
+					Wipe: func() { server.Do("DROP TABLE " + name + ".dlock_lock") },
 					Newer: func(lock string) {
 						conn := server.Conn(name)
 						defer conn.Close()

@@ -65,6 +65,9 @@ func conformance(t *testing.T, server *postgrestest.Server, url func(database st
 		server.Database(name)
 		return backendtest.Service{
 			Dial: func(namespace string) backend.Backend { return open(t, url(name), namespace) },
+			DialVia: func(via func(string) string) backend.Backend {
+				return open(t, postgrestest.URL(via(server.Addr()), name), "dlock")
+			},
 			Wipe: func() { do(t, server.URL(name), "DROP TABLE dlock_lock") },
 			Newer: func(lock string) {
 				do(t, server.URL(name), `UPDATE dlock_lock SET record = record::jsonb || '{"version": 99}', version = 'later' WHERE name = '`+lock+"'")

@@ -63,7 +63,14 @@ func TestConformance(t *testing.T) {
 				db++
 				db := db
 				return backendtest.Service{
-					Dial:  func(namespace string) backend.Backend { return open(t, s.addrs(), fmt.Sprintf("/%d", db), namespace) },
+					Dial: func(namespace string) backend.Backend { return open(t, s.addrs(), fmt.Sprintf("/%d", db), namespace) },
+					DialVia: func(via func(string) string) backend.Backend {
+						addrs := s.addrs()
+						for i := range addrs {
+							addrs[i] = via(addrs[i])
+						}
+						return open(t, addrs, fmt.Sprintf("/%d", db), tt.namespace)
+					},
 					Wipe:  func() { s.do(t, db, "flushdb") },
 					Newer: func(name string) { s.do(t, db, "hset", redistest.SideKey(tt.namespace, name, "m"), "version", 99) },
 				}

@@ -36,6 +36,8 @@ func TestConformance(t *testing.T) {
 			o := opts
 			o.Namespace = namespace
 			return New(o)
+		}, DialVia: func(via func(string) string) backend.Backend {
+			return New(options(t, strings.Replace(server.URL(opts.Prefix), server.Addr(), via(server.Addr()), 1)))
 		}, Wipe: func() {
 			for _, key := range []string{admin.key("j"), admin.dir() + probeKey} {
 				if _, err := admin.send(t.Context(), request{method: http.MethodDelete, key: key}); err != nil {

@@ -237,6 +237,13 @@ func TestConformance(t *testing.T) {
 				url := fmt.Sprintf("tair://%s/%d", server.Addr(), db)
 				admin := server.Database(db)
 				return backendtest.Service{
+					DialVia: func(via func(string) string) backend.Backend {
+						b, err := Open(strings.Replace(url, server.Addr(), via(server.Addr()), 1), backend.Settings{})
+						if err != nil {
+							t.Fatal(err)
+						}
+						return b
+					},
 					Wipe: func() { redistest.Do(t, admin, "flushdb") },
 					Newer: func(name string) {
 						redistest.Do(t, admin, "set", redistest.SideKey(namespace, name, "o"), `{"version":99,"holders":7}`)

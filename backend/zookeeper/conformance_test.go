@@ -46,7 +46,10 @@ func TestConformance(t *testing.T) {
 					Dial: func(namespace string) backend.Backend { return open(t, address, namespace) },
 					// The client library keeps the session alive, even if nobody renews the lease.
 					Crash: func(b backend.Backend, _ backend.Hold) { b.Close() },
-					Wipe:  func() { zktest.DeleteTree(t, client, root) },
+					DialVia: func(via func(string) string) backend.Backend {
+						return open(t, "zk://"+via(server.Addr())+root+tt.query, tt.namespace)
+					},
+					Wipe: func() { zktest.DeleteTree(t, client, root) },
 					Newer: func(name string) {
 						dir := path.Join(root, tt.namespace, name)
 						for _, node := range children(t, client, dir) {
