@@ -24,7 +24,7 @@ const module = "github.com/dlock/dlock"
 var layers = [][]string{
 	{"."},
 	{"cmd", "lock", "bench"},
-	{"cmd/internal/mistakes", "cmd/internal/alarm"},
+	{"cmd/internal/mistakes", "cmd/internal/alarm", "cmd/internal/lint"},
 	{"cmd/internal/ui"},
 	{"cmd/internal/show"},
 	{"cmd/internal/job"},

@@ -3,6 +3,7 @@ package schedule
 import (
 	"errors"
 	"fmt"
+	"math/bits"
 	"slices"
 	"strconv"
 	"strings"
@@ -209,19 +210,34 @@ func (e expression) before(reading time.Time) time.Time {
 // horizon contains each date on each day of the week twice, since the calendar repeats after 28 years.
 const horizon = 2 * 28 * 366 * day
 
+// firstDay is where a search through all days begins.
+var firstDay = time.Date(2001, 1, 1, 0, 0, 0, 0, time.UTC)
+
+// span returns a time in which the scheduled days repeat at least once.
+func (e expression) span() time.Duration {
+	if bits.OnesCount64(uint64(e.days)) == 31 && bits.OnesCount64(uint64(e.months)) == 12 {
+		return 2 * 7 * day
+	}
+	return horizon
+}
+
+// hasMinute reports whether a minute, counted from midnight, is a time of the scheduled days.
+func (e expression) hasMinute(minute int) bool {
+	return e.hours.has(minute/60) && e.minutes.has(minute%60)
+}
+
 // gaps returns the shortest and the longest time between two scheduled readings. Both are 0 if the date never comes. They
 // do not depend on today's date, since earlier releases recognise a job by the longest.
 func (e expression) gaps() (shortest, longest time.Duration) {
 	var times, gaps []time.Duration // times count from midnight
 	for minute := range 24 * 60 {
-		if e.hours.has(minute/60) && e.minutes.has(minute%60) {
+		if e.hasMinute(minute) {
 			times = append(times, time.Duration(minute)*time.Minute)
 		}
 	}
-	begin := time.Date(2001, 1, 1, 0, 0, 0, 0, time.UTC)
-	last := time.Duration(-1) // the last scheduled time, counted from begin
-	for midnight := time.Duration(0); midnight < horizon; midnight += day {
-		if !e.hasDay(begin.Add(midnight)) {
+	last := time.Duration(-1) // the last scheduled time, counted from firstDay
+	for midnight, span := time.Duration(0), e.span(); midnight < span; midnight += day {
+		if !e.hasDay(firstDay.Add(midnight)) {
 			continue
 		}
 		if gap := midnight + times[0] - last; last >= 0 && !slices.Contains(gaps, gap) {

@@ -1,0 +1,139 @@
+package lint
+
+import (
+	"path"
+	"slices"
+	"strings"
+
+	"mvdan.cc/sh/v3/syntax"
+)
+
+// call is a program that a line starts.
+type call struct {
+	args      []string // never empty
+	variables Variables
+	position
+}
+
+func (c call) program() string { return path.Base(c.args[0]) }
+
+// position says what surrounds a command.
+type position struct {
+	conditional bool   // the line does not always get there
+	fallback    bool   // it comes after ||
+	overwrites  bool   // its output goes to >FILE
+	followedBy  string // ";" or "&&" if more runs after it has succeeded
+}
+
+// search finds the calls of a script in the order in which they run.
+type search struct {
+	variables Variables
+	mayBeOver bool // an earlier command may have ended the shell
+	calls     []call
+}
+
+func callsOf(script *syntax.File, v Variables, at position) []call {
+	s := search{variables: v}
+	s.list(script.Stmts, at)
+	return s.calls
+}
+
+func (s *search) list(statements []*syntax.Stmt, at position) {
+	for i, statement := range statements {
+		here := at
+		if i < len(statements)-1 && !statement.Background {
+			here.followedBy = ";"
+		}
+		s.statement(statement, here)
+	}
+}
+
+func (s *search) statement(statement *syntax.Stmt, at position) {
+	at.conditional = at.conditional || s.mayBeOver
+	at.overwrites = at.overwrites || slices.ContainsFunc(statement.Redirs, s.overwritesFile)
+	switch c := statement.Cmd.(type) {
+	case nil:
+	case *syntax.CallExpr:
+		s.inside(c, position{conditional: true})
+		s.simple(c, at)
+	case *syntax.BinaryCmd:
+		s.binary(c, at)
+	case *syntax.Block:
+		s.list(c.Stmts, at)
+	case *syntax.Subshell:
+		s.list(c.Stmts, at)
+	case *syntax.TimeClause:
+		s.inside(c, at)
+	default:
+		s.variables = anyVariables
+		at.conditional = true
+		s.inside(c, at)
+	}
+}
+
+func (s *search) inside(c syntax.Command, at position) {
+	syntax.Walk(c, func(node syntax.Node) bool {
+		statement, found := node.(*syntax.Stmt)
+		if found {
+			s.statement(statement, at)
+		}
+		return !found
+	})
+}
+
+func (s *search) binary(c *syntax.BinaryCmd, at position) {
+	left, right := at, at
+	if c.Op == syntax.AndStmt {
+		left.followedBy = "&&"
+	}
+	s.statement(c.X, left)
+	switch c.Op {
+	case syntax.AndStmt:
+		right.conditional = at.conditional || !onlyCd(c.X)
+	case syntax.OrStmt:
+		right.conditional = true
+		right.fallback = true
+	}
+	s.statement(c.Y, right)
+}
+
+// onlyCd reports whether a statement only changes the directory, which is not meant as a condition.
+func onlyCd(statement *syntax.Stmt) bool {
+	switch c := statement.Cmd.(type) {
+	case *syntax.CallExpr:
+		return !statement.Negated && len(c.Args) > 0 && c.Args[0].Lit() == "cd"
+	case *syntax.BinaryCmd:
+		return onlyCd(c.Y) && onlyCd(c.X)
+	}
+	return false
+}
+
+func (s *search) overwritesFile(r *syntax.Redirect) bool {
+	file := s.variables.expand(r.Word.Parts, false)
+	isDevice := strings.HasPrefix(file, "/dev/") || strings.HasPrefix(file, "/proc/")
+	return !isDevice && (r.Op == syntax.RdrOut || r.Op == syntax.RdrAll)
+}
+
+func (s *search) simple(c *syntax.CallExpr, at position) {
+	args, variables := s.variables.arguments(c.Args), s.variables
+	for _, a := range c.Assigns {
+		value := unknownText
+		if a.Value != nil && !a.Append && len(args) > 0 { // one that stays may be conditional, or not exported
+			value = variables.expand(a.Value.Parts, false)
+		}
+		if a.Name != nil {
+			variables = variables.with(a.Name.Value, value)
+		}
+	}
+	if len(args) == 0 {
+		s.variables = variables
+		return
+	}
+	switch args[0] {
+	case ".", "source", "eval", "export", "readonly", "unset", "read":
+		s.variables = anyVariables
+	case "exit", "return", "exec", "set", "kill":
+		s.mayBeOver = true
+	}
+	s.calls = append(s.calls, call{args, variables, at}.withInner()...)
+}

@@ -1,0 +1,131 @@
+package lint
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"time"
+
+	"github.com/dlock/dlock/internal/limited"
+)
+
+// Read reads a crontab of at most 1 MiB.
+func Read(name string, r io.Reader) (Table, error) {
+	data, err := limited.ReadAll(r, limited.SmallFile)
+	switch {
+	case errors.Is(err, limited.ErrTooLarge):
+		return Table{}, fmt.Errorf("%s is %w", name, err)
+	case err != nil:
+		return Table{}, err
+	case bytes.IndexByte(data, 0) >= 0:
+		return Table{}, fmt.Errorf("%s is a binary or UTF-16 file; cron needs plain text, such as UTF-8", name)
+	}
+	return Table{Name: name, Text: string(data)}, nil
+}
+
+// ReadFile is Read for a file.
+func ReadFile(path string) (Table, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return Table{}, err
+	}
+	defer f.Close()
+	return Read(path, f)
+}
+
+// Host says where a host keeps its cron jobs.
+type Host struct {
+	Etc     string        // the directory with crontab and cron.d
+	Timeout time.Duration // for one table. crontab(1) may wait for a directory server, and a file for its mount
+}
+
+// ThisHost has the usual places.
+var ThisHost = Host{Etc: "/etc", Timeout: 10 * time.Second}
+
+// Tables returns the tables that may have lines of the user, and an error for each one that could not be read.
+func (h Host) Tables(user string) (tables []Table, failures []error) {
+	add := func(name string, format Format, read func(context.Context) (Table, error)) {
+		t, err := h.inTime(name, read)
+		t.Format = format
+		t.Owner = user
+		if err == nil {
+			tables = append(tables, t)
+		} else if !isAbsent(err) {
+			failures = append(failures, err)
+		}
+	}
+	add("crontab -l", UserFormat, listCrontab)
+	paths := []string{filepath.Join(h.Etc, "crontab")}
+	entries, err := os.ReadDir(filepath.Join(h.Etc, "cron.d"))
+	if err != nil && !isAbsent(err) {
+		failures = append(failures, err)
+	}
+	for _, e := range entries {
+		if activeFile().MatchString(e.Name()) && !e.IsDir() {
+			paths = append(paths, filepath.Join(h.Etc, "cron.d", e.Name()))
+		}
+	}
+	for _, path := range paths {
+		add(path, SystemFormat, func(context.Context) (Table, error) { return ReadFile(path) })
+	}
+	return tables, failures
+}
+
+var (
+	// activeFile matches the names in cron.d that every cron reads. Debian's ignores jobs.bak, for example.
+	activeFile = lazyRegexp(`^[\w-]+$`)
+	// noTable matches what crontab -l says to a user who has no table, or may not have one.
+	noTable = lazyRegexp(`no crontab|No such file|not allowed to use`)
+)
+
+// isAbsent includes files that are closed to the user. Hardened hosts always have some, and no alarm could end there.
+func isAbsent(err error) bool {
+	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) || errors.Is(err, exec.ErrNotFound)
+}
+
+// inTime also gives up on a read that ignores its context.
+func (h Host) inTime(name string, read func(context.Context) (Table, error)) (Table, error) {
+	type result struct {
+		table Table
+		err   error
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	done := make(chan result, 1)
+	go func() {
+		t, err := read(ctx)
+		done <- result{t, err}
+	}()
+	select {
+	case r := <-done:
+		return r.table, r.err
+	case <-time.After(h.Timeout):
+		return Table{}, fmt.Errorf("%s timed out after %v", name, h.Timeout)
+	}
+}
+
+func listCrontab(ctx context.Context) (Table, error) {
+	var stderr bytes.Buffer
+	list := exec.CommandContext(ctx, "crontab", "-l")
+	list.Env = append(os.Environ(), "LC_ALL=C")
+	list.Stderr = &stderr
+	stdout, err := list.StdoutPipe()
+	if err != nil {
+		return Table{}, err
+	}
+	if err := list.Start(); err != nil {
+		return Table{}, err
+	}
+	t, err := Read("crontab", stdout)
+	stdout.Close() // this ends a program that has more to write
+	if exit := list.Wait(); err == nil && exit != nil && !noTable().Match(stderr.Bytes()) {
+		err = fmt.Errorf("crontab -l failed: %v", exit)
+	}
+	return t, err
+}

@@ -1,0 +1,48 @@
+package lint
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestAnswersOfCrontab(t *testing.T) {
+	for script, want := range map[string]string{
+		`echo "# $1"`:                           "# -l\n[]",
+		"echo 'no crontab for app' >&2; exit 1": "[]",
+		`echo "crontab: can't open 'app': No such file or directory" >&2; exit 1`: "[]",
+		"echo '# half'; echo 'I/O error' >&2; exit 1":                             "[crontab -l failed: exit status 1]",
+		"while printf %9999s .; do :; done":                                       "[crontab is too large: the limit is 1 MiB]",
+	} {
+		bin := t.TempDir()
+		t.Setenv("PATH", bin)
+		if err := os.WriteFile(filepath.Join(bin, "crontab"), []byte("#!/bin/sh\n"+script), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		tables, failures := Host{Etc: t.TempDir(), Timeout: time.Hour}.Tables("app")
+		got := fmt.Sprint(failures)
+		for _, table := range tables {
+			got = table.Text + got
+		}
+		if got != want {
+			t.Errorf("%s: got %q, want %q", script, got, want)
+		}
+	}
+}
+
+func TestReadThatHangsIsAFailure(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, err := ThisHost.inTime("table", func(ctx context.Context) (Table, error) {
+			<-ctx.Done()
+			return Table{}, nil
+		})
+		if err == nil || isAbsent(err) || !strings.Contains(err.Error(), "timed out") {
+			t.Errorf("got %v", err)
+		}
+	})
+}

@@ -1,0 +1,161 @@
+package lint
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/dlock/dlock/internal/locks/schedule"
+	"github.com/dlock/dlock/internal/text"
+)
+
+// job is one dlock run in a crontab.
+type job struct {
+	Run
+	position
+	at       Finding // without a problem
+	user     string
+	anyHost  bool            // other files may be meant for other hosts
+	starts   schedule.Period // cron's own times, if they are known
+	mismatch schedule.Mismatch
+}
+
+// problemsOf applies the rules. Those that find nothing return an empty problem.
+func (c *checker) problemsOf(j job, cut bool) []Problem {
+	if p := j.Rejected; p.Text != "" {
+		if cut {
+			p.Text += ", and " + cutText
+			p.Hint = cutHint
+		}
+		p.rule = badUsage
+		return []Problem{p}
+	}
+	var problems []Problem
+	if j.Cron != "" && j.starts.IsCron() {
+		j.mismatch = j.Period.StartedAt(j.starts)
+		problems = append(problems, j.scheduleProblem(), c.nameProblem(j))
+	}
+	return slices.Concat(problems, j.outerProblems(), c.commandProblems(j))
+}
+
+func (j job) scheduleProblem() Problem {
+	starts, allowed := "at "+text.ShellQuote(j.at.schedule), "skips some of these starts"
+	if _, unit := unitOf(j.starts); unit != "" && j.starts.ShortestGap() != j.Period.ShortestGap() {
+		starts = "every " + unit
+	}
+	if article, unit := unitOf(j.Period); unit != "" {
+		allowed = "allows one run " + article + " " + unit
+	}
+	p := Problem{
+		Text: fmt.Sprintf("cron starts this job %s, but --cron %s ", starts, text.ShellQuote(j.Cron)),
+		Hint: "use --cron " + text.ShellQuote(j.at.schedule),
+	}
+	switch {
+	case j.mismatch.Extra && !j.RetryFailed:
+		p.Text += allowed
+		return p.errorIf(!j.Quiet && !j.conditional, extraStarts)
+	case j.mismatch.Rare:
+		p.Text += "expects more runs, which will be reported as missed"
+	case j.mismatch.Late && !j.LateUnknown:
+		p.Text += "expects it earlier, so it will be reported as missed"
+		p.Hint += ", or raise --max-late"
+	default:
+		return Problem{}
+	}
+	return p
+}
+
+// unitOf names the gap of an even schedule, if that has a name.
+func unitOf(p schedule.Period) (article, unit string) {
+	if isEven := p.String() == text.Exact(p.ShortestGap()); !isEven {
+		return "", ""
+	}
+	switch p.ShortestGap() {
+	case time.Minute:
+		return "a", "minute"
+	case time.Hour:
+		return "an", "hour"
+	case 24 * time.Hour:
+		return "a", "day"
+	case 7 * 24 * time.Hour:
+		return "a", "week"
+	}
+	return "", ""
+}
+
+// lockKey is equal for jobs that certainly use the same lock.
+type lockKey struct{ name, place, user string }
+
+// mostCompared keeps the time linear if a whole file uses one name.
+const mostCompared = 20
+
+// nameProblem compares a job with the earlier ones under its lock, and remembers it.
+func (c *checker) nameProblem(j job) (worst Problem) {
+	if j.Name == "" || j.Place == "" {
+		return worst
+	}
+	key := lockKey{name: j.Name, place: j.Place}
+	if j.PerUser {
+		key.user = j.user
+	}
+	for _, earlier := range c.earlier[key] {
+		if p := j.clashWith(earlier); worst.Text == "" || (p.IsError() && !worst.IsError()) {
+			worst = p
+		}
+	}
+	if len(c.earlier[key]) < mostCompared {
+		c.earlier[key] = append(c.earlier[key], j)
+	}
+	return worst
+}
+
+func (j job) clashWith(earlier job) Problem {
+	p := Problem{Text: earlier.at.Position() + " has the same lock name", Hint: "give each line its own name. If they must not overlap, add the same --also NAME to both"}
+	if !j.Period.SameTimes(earlier.Period) {
+		p.Text += " with a different --cron, and the check watches only one schedule per name"
+		return p
+	}
+	if !differ(j.Command, earlier.Command) {
+		return Problem{}
+	}
+	p.Text += " and --cron with a different command, so only one of them runs each time"
+	// At different times, one line may be the other's fallback, or they may share the days between them.
+	mayTakeTurns := j.RetryFailed || earlier.RetryFailed || (j.mismatch.Rare && earlier.mismatch.Rare)
+	compete := j.starts.SameTimes(earlier.starts) || !mayTakeTurns
+	sameHost := !j.anyHost || j.at.File == earlier.at.File
+	bothStart := !j.conditional && !earlier.conditional
+	return p.errorIf(compete && sameHost && bothStart, sharedName)
+}
+
+// outerProblems finds shell code around a periodic job that was probably meant as a part of it.
+func (j job) outerProblems() (problems []Problem) {
+	const moveInside = "move it into the job: dlock run [flags] NAME -c 'SHELL COMMAND'"
+	if j.Periodic && j.overwrites {
+		problems = append(problems, Problem{Text: ">FILE also empties the file when this host skips the job", Hint: "use --log FILE, or " + moveInside})
+	}
+	if j.Periodic && j.followedBy != "" && !j.SkipFails {
+		problems = append(problems, Problem{Text: "the command after " + j.followedBy + " also runs when this host skips the job", Hint: moveInside})
+	}
+	return problems
+}
+
+// commandProblems looks at the command under the lock.
+func (c *checker) commandProblems(j job) (problems []Problem) {
+	if len(j.Command) == 0 {
+		return nil
+	}
+	command := call{args: j.Command, variables: anyVariables}
+	if script, ok := command.shellText(); ok {
+		if _, broken := c.parse(j.Command[0], script); broken != nil {
+			problems = append(problems, broken.problem("the command after -c", "use bash: dlock run [flags] NAME -- bash -c 'SHELL COMMAND'", false))
+		}
+	}
+	calls := command.withInner()
+	if last := calls[len(calls)-1]; last.fallback && among("echo printf", last.program()) {
+		problems = append(problems, Problem{Text: "|| echo hides the job's exit code, so a failure counts as a success", Hint: "remove it, and let dlock inspect --check report failures"})
+	}
+	if j.Periodic && slices.ContainsFunc(calls, func(c call) bool { return c.program() == "flock" }) {
+		problems = append(problems, Problem{Text: "flock only locks on one host, but this job can run on any of them", Hint: "remove flock. If other jobs use its file, give them all the same --also NAME"})
+	}
+	return problems
+}

@@ -1,0 +1,98 @@
+package lint
+
+import (
+	"slices"
+	"strings"
+
+	"mvdan.cc/sh/v3/syntax"
+)
+
+// withInner returns c, and what it starts if it is a wrapper or a shell.
+func (c call) withInner() []call {
+	all := []call{c}
+	if inner, ok := c.unwrap(); ok {
+		return append(all, inner.withInner()...)
+	}
+	if text, ok := c.shellText(); ok {
+		if script, err := parseAs(syntax.LangBash, text); err == nil {
+			return append(all, callsOf(script, anyVariables, c.position)...) // a login shell reads a profile
+		}
+	}
+	return all
+}
+
+// shellText returns the script of a call such as bash -l -c SCRIPT.
+func (c call) shellText() (string, bool) {
+	if _, isShell := dialectOf(c.args[0]); !isShell {
+		return "", false
+	}
+	for i := 1; i+1 < len(c.args) && strings.HasPrefix(c.args[i], "-"); i++ {
+		if c.args[i] == "-c" || c.args[i] == "-lc" {
+			return c.args[i+1], Known(c.args[i+1])
+		}
+	}
+	return "", false
+}
+
+// wrapper is a program that runs the rest of its arguments.
+type wrapper struct {
+	names      string
+	valueFlags string // those whose value may be the next argument
+	operands   int    // before the command
+}
+
+var wrappers = []wrapper{
+	{"exec command nohup setsid chronic cronic nocache", "", 0},
+	{"nice", "-n --adjustment", 0},
+	{"ionice", "-c -n --class --classdata", 0},
+	{"chrt taskset", "", 1},
+	{"env", "-u -C --unset --chdir", 0},
+	{"flock", "-w -E --wait --timeout --conflict-exit-code", 1},
+	{"stdbuf", "-i -o -e", 0},
+	{"sudo doas runuser", "-u -g --user --group", 0},
+	{"systemd-cat", "-t -p --identifier --priority", 0},
+	{"time", "-f -o --format --output", 0},
+	{"timeout", "-k -s --kill-after --signal", 1},
+}
+
+func wrapperNamed(name string) (wrapper, bool) {
+	for _, w := range wrappers {
+		if among(w.names, name) {
+			return w, true
+		}
+	}
+	return wrapper{}, false
+}
+
+func among(list, word string) bool { return slices.Contains(strings.Fields(list), word) }
+
+// unwrap returns the command of a wrapper.
+func (c call) unwrap() (inner call, ok bool) {
+	w, ok := wrapperNamed(c.program())
+	if !ok {
+		return inner, false
+	}
+	if among("sudo doas runuser", c.program()) {
+		c.variables = anyVariables
+	}
+	for i := 1; i < len(c.args); i++ {
+		name, value, assigns := strings.Cut(c.args[i], "=")
+		switch {
+		case strings.HasPrefix(name, "-"):
+			if c.program() == "env" {
+				c.variables = anyVariables
+			}
+			if among(w.valueFlags, c.args[i]) {
+				i++
+			}
+		case w.operands > 0:
+			w.operands--
+		case assigns:
+			c.variables = c.variables.with(name, value)
+		default:
+			c.args = c.args[i:]
+			return c, true
+		}
+	}
+	return inner, false
+}
