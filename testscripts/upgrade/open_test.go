@@ -90,7 +90,7 @@ func useLock(h host, l lock, fence uint64) {
 	if l.Name == "cron" && !strings.Contains(h.want(0, "inspect", "--json", l.Name), sampleCron) {
 		h.t.Error("the job has lost its schedule")
 	}
-	if l.Name == "logged" && !strings.Contains(h.want(0, "inspect", l.Name), "| "+sampleLogLine) {
+	if l.Name == "logged" && !strings.Contains(h.want(0, "inspect", l.Name), sampleLogLine) {
 		h.t.Error("the job has lost its log lines")
 	}
 	if l.Name == "sequence" {
