@@ -24,6 +24,7 @@
 # make speed-crowd      turns per second of 10 to 1,000 goroutines on one lock, and the cost of joining a queue on files
 # make speed-outage     the longest outage that a job survives, and the time from kill -9 to the next holder
 # make speed-inspect    time, requests and memory of dlock inspect for NAMES locks
+# make speed-fleet      reads and writes of 1, 3 and 20 hosts on S3 and etcd; AGAINST names another dlock to compare with
 # make record-release   stores samples and the interface of a commit that is new in testscripts/upgrade/releases.txt
 
 FUZZTIME ?= 30s
@@ -47,7 +48,7 @@ export GOFLAGS := -trimpath $(GOFLAGS)
 .PHONY: build package snapshot release lint vulnerabilities
 .PHONY: check test servers test-kubernetes test-upgrade test-versions test-systemd test-containers record-release
 .PHONY: full full-parts test-macos
-.PHONY: torture torture-exclusion torture-survival faults long-run fuzz speed speed-queue speed-crowd speed-inspect speed-outage
+.PHONY: torture torture-exclusion torture-survival faults long-run fuzz speed speed-queue speed-crowd speed-inspect speed-outage speed-fleet
 
 build:
 	go build -ldflags='-s -w -X github.com/dlock/dlock/cmd.release=$(VERSION)' -o dlock .
@@ -182,6 +183,10 @@ speed-crowd:
 speed-outage:
 	./tools/install-deps speed
 	$(IF_KUBERNETES) go test -vet=off -tags full,$(filter kubernetes,$(BACKEND)) -count=1 -v -run 'TestOutageAndCrash/$(SERVICES)' ./testscripts -survival
+
+speed-fleet:
+	./tools/install-deps speed
+	$(BENCH) -bench 'Fleet/$(SERVICES)' -benchtime 1x ./testscripts -against '$(abspath $(AGAINST))'
 
 speed-inspect:
 	./tools/install-deps speed
