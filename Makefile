@@ -16,6 +16,7 @@
 #                       runs the parts that have not passed on this tree, or PARTS
 # make full-parts       lists these parts
 # make torture          no overlap and no needless stop under faults, for DURATION, over all services or BACKEND, from SEED
+# make sweep            one fault at each request of dlock, on all swept services or BACKEND; RUN and SAMPLE choose points
 # make faults           kills FAULTS dlocks, and lets the server hang as often, for PARALLEL services at a time
 # make long-run         one command for each service under a lock for DURATION, with restarts of the servers
 # make fuzz             each fuzz test for FUZZTIME; what it learns stays in Go's cache
@@ -32,6 +33,7 @@ DURATION ?= 10m
 FAULTS ?= 1000
 PARALLEL ?= 1
 WAITERS ?= 10
+SAMPLE ?= 1
 ROUNDS ?= 7
 NAMES ?= 10000
 VERSION = $(shell ./tools/version)
@@ -48,7 +50,7 @@ export GOFLAGS := -trimpath $(GOFLAGS)
 .PHONY: build package snapshot release lint vulnerabilities
 .PHONY: check test servers test-kubernetes test-upgrade test-versions test-systemd test-containers record-release
 .PHONY: full full-parts test-macos
-.PHONY: torture torture-exclusion torture-survival faults long-run fuzz speed speed-queue speed-crowd speed-inspect speed-outage speed-fleet
+.PHONY: torture torture-exclusion torture-survival sweep faults long-run fuzz speed speed-queue speed-crowd speed-inspect speed-outage speed-fleet
 
 build:
 	go build -ldflags='-s -w -X github.com/dlock/dlock/cmd.release=$(VERSION)' -o dlock .
@@ -140,6 +142,12 @@ torture-exclusion:
 
 torture-survival:
 	$(TORTURE) -run '^TestSurvival'
+
+# Inside the package's directory, go test prints each finding at once.
+sweep: export TMPDIR ?= $(shell ./tools/test-tmpdir)
+sweep: servers
+	go test -C testscripts/sweep -vet=off -tags full -timeout 6h -run 'TestSweep//$(value RUN)' \
+		-backends '$(BACKEND)' -sample $(SAMPLE) -dlock '$(abspath $(DLOCK))'
 
 faults: servers
 	FAULTS=$(FAULTS) $(TORTURE) -run TestFaultTable -parallel $(PARALLEL)

@@ -59,6 +59,8 @@ func otherPrograms(part string) []command {
 		return []command{peers}
 	case kubernetes.name:
 		return []command{apiServer, server(variant{kubernetes: true}, kubernetes.helper)}
+	case "sweep":
+		return []command{consul, s3}
 	case "outages":
 		return []command{consul, s3, apiServer}
 	case core, cli, "race-cli", "endings", "faults", "survival", "bench-page":

@@ -1,0 +1,295 @@
+//go:build full && linux
+
+package sweep
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// scenario runs one victim on host a. By convention, host b competes with it, and host c inspects.
+type scenario func(*point)
+
+var scenarios = map[string]scenario{
+	"cron":            func(p *point) { cronRuns(p, 0) },
+	"cron-fails":      func(p *point) { cronRuns(p, 3) },
+	"cron-rival":      cronRival,
+	"cron-skips":      cronSkips,
+	"cron-running":    cronRunning,
+	"cron-not-found":  cronNotFound,
+	"retry-failed":    retryFailed,
+	"sequence":        sequence,
+	"outdated":        outdated,
+	"supersede":       supersede,
+	"supersede-older": supersedeOlder,
+	"acquire":         acquire,
+	"acquire-no-wait": acquireNoWait,
+	"acquire-release": acquireRelease,
+	"release":         release,
+	"also":            also,
+	"notify":          func(p *point) { notify(p, fails, "job: failed") },
+	"notify-recovery": notifyRecovery,
+	"forget":          forget,
+}
+
+const (
+	exitBusy       = 75
+	exitLost       = 76
+	exitNotFound   = 127
+	exitTerminated = 143
+)
+
+var succeeds, fails = job("true", 0), job("true", 3)
+
+// cron returns the arguments of a daily job, whose period outlasts the point.
+func (p *point) cron(args ...string) []string {
+	return append([]string{"run", "--cron", fmt.Sprintf("0 %d * * *", p.began.UTC().Hour())}, args...)
+}
+
+func (p *point) hasFinished(victim result) bool {
+	return p.hasEnded("a") && victim.code != exitTerminated
+}
+
+func cronRuns(p *point, code int) {
+	line := p.cron("--log", "log", "job", "-c", job("true", code))
+	a := p.victim(line...)
+	p.expectRun(a, code)
+	p.expectFree()
+	b := p.run("b", line...)
+	p.expect(b.code == p.codeOf("b", code, 0), "the second host exits with %d", b.code)
+	p.expect(len(p.started()) <= 1, "the job ran twice in one period")
+	if code == 0 {
+		p.expectVerdict(p.hasFinished(a) || p.hasEnded("b"))
+		return
+	}
+	p.expect(strings.Contains(p.expectAlarm(), "last words") || !p.harmless(), "the check lacks the job's output")
+}
+
+// codeOf returns the exit code to expect from a host that may or may not have run the job.
+func (p *point) codeOf(host string, ran, skipped int) int {
+	if p.hasEnded(host) {
+		return ran
+	}
+	return skipped
+}
+
+func cronRival(p *point) {
+	line := p.cron("job", "-c", job("sleep 0.3", 0))
+	rival := p.rival(line...)
+	a := p.victim(line...)
+	b := rival()
+	p.expectCode(a, 0)
+	p.expectFree()
+	runs := len(p.started())
+	p.expect(runs <= 1, "the job ran twice in one period")
+	p.expect(runs > 0 || !p.harmless(), "the run is lost")
+	if b.code == exitBusy && runs == 0 { // the check reports this only after --max-late
+		p.expect(strings.Contains(p.must("c", 0, "inspect", "--json"), "refused"), "a refused start leaves no trace")
+		return
+	}
+	p.expectVerdict(p.hasFinished(a) || p.hasEnded("b"))
+}
+
+func cronSkips(p *point) {
+	line := p.cron("job", "-c", succeeds)
+	p.must("b", 0, line...)
+	p.expectCode(p.victim(line...), 0)
+	p.expectFree()
+	p.expect(!p.hasStarted("a"), "the job ran twice in one period")
+	p.expectNoAlarm()
+}
+
+// cronRunning starts the victim while another host runs the job.
+func cronRunning(p *point) {
+	line := p.cron("job", "-c", job("until [ -e go ]; do sleep 0.5; done", 0))
+	b := p.start("b", nil, line...)
+	p.await("the job", func() bool { return p.hasStarted("b") })
+	p.expectCode(p.victim(line...), 0)
+	p.expect(os.WriteFile(filepath.Join(p.dir, "go"), nil, 0o600) == nil, "cannot end the job")
+	p.expect(b.wait().code == 0 && !p.hasStarted("a"), "the running job is disturbed")
+	if !p.kills() { // a queue may keep a killed waiter until the next one comes
+		p.expectFree()
+		p.expectNoAlarm()
+	}
+}
+
+func cronNotFound(p *point) {
+	p.expectCode(p.victim(p.cron("job", "--", "./missing")...), exitNotFound)
+	if p.harmless() {
+		p.expectAlarm()
+	}
+	p.must("b", 0, p.cron("job", "-c", succeeds)...)
+	p.expect(p.hasStarted("b"), "the run is lost")
+}
+
+func retryFailed(p *point) {
+	p.must("first", 3, p.cron("job", "-c", fails)...)
+	line := p.cron("--retry-failed", "job", "-c", succeeds)
+	a := p.victim(line...)
+	p.expectRun(a, 0)
+	p.expectFree()
+	p.expectVerdict(p.hasFinished(a))
+	p.must("b", 0, line...)
+	p.expect(a.code != 0 || p.endInDoubt.Load() || !p.hasStarted("b"), "a success was repeated")
+	p.expect(p.hasEnded("a") || p.hasEnded("b"), "the retry is lost")
+	p.expectNoAlarm()
+}
+
+func deploy(number int, flags ...string) []string {
+	return slices.Concat([]string{"run", "--sequence", fmt.Sprint(number)}, flags, []string{"job", "-c", succeeds})
+}
+
+func (p *point) expectOutdated(number int) {
+	p.expect(p.run("older", deploy(number)...).code == exitLost && !p.hasStarted("older"), "a lower number ran")
+}
+
+func sequence(p *point) {
+	p.must("first", 0, deploy(5)...)
+	p.expectRun(p.victim(deploy(7)...), 0)
+	p.expectFree()
+	if p.harmless() {
+		p.expectNoAlarm("job")
+	}
+	if p.hasStarted("a") {
+		p.expectOutdated(6)
+	} else {
+		p.expectOutdated(4)
+	}
+	p.must("b", 0, deploy(7)...)
+}
+
+func outdated(p *point) {
+	p.must("first", 3, "run", "--sequence", "5", "job", "-c", fails)
+	p.expectCode(p.victim(deploy(4)...), exitLost)
+	p.expectFree()
+	p.expect(!p.hasStarted("a"), "a lower number ran")
+	p.expectAlarm("job")
+}
+
+// queueBuilds lets host b and then the victim wait behind a holder, who then releases the lock.
+func queueBuilds(p *point, ofB, ofVictim int) result {
+	waits := func(host string) bool { return strings.Contains(p.read(host+".err"), "waiting") }
+	token := p.must("holder", 0, "acquire", "--ttl", "5m", "job")
+	other := p.start("b", nil, deploy(ofB, "-v", "--supersede")...)
+	p.await("the first waiter", func() bool { return waits("b") })
+	victim := inBackground(func() result { return p.victim(deploy(ofVictim, "-v", "--supersede")...) })
+	p.await("the second waiter", func() bool { return waits("a") || p.victimEnded.Load() })
+	p.must("holder", 0, "release", "job", token)
+	a := victim()
+	b := other.wait()
+	p.expectFree()
+	p.expect(b.code == p.codeOf("b", 0, exitLost), "the second host exits with %d", b.code)
+	return a
+}
+
+func supersede(p *point) {
+	p.expectRun(queueBuilds(p, 6, 7), 0)
+	p.expect(!slices.Equal(p.started(), []string{"a", "b"}), "a lower number ran")
+}
+
+func supersedeOlder(p *point) {
+	a := queueBuilds(p, 7, 6)
+	p.expectCode(a, p.codeOf("a", 0, exitLost))
+	p.expect(!slices.Equal(p.started(), []string{"b", "a"}), "a lower number ran")
+	p.expect(p.hasEnded("b"), "a lower number displaced a higher one")
+}
+
+func (p *point) expectHeld() {
+	p.expect(p.run("c", "run", "--no-wait", "job", "--", "true").code == exitBusy, "the lock is not held")
+}
+
+func (p *point) releaseAcquired(a result) {
+	if a.code == 0 {
+		p.must("b", 0, "release", "job", a.stdout)
+	}
+}
+
+func acquire(p *point) {
+	a := p.victim("acquire", "job")
+	p.expectCode(a, 0)
+	if a.code == 0 && !p.kills() { // with the short TTL, it may have expired
+		p.expectHeld()
+		p.releaseAcquired(a)
+	}
+	p.expectFree()
+}
+
+// acquireNoWait may give up on a silent service, but must then hold nothing.
+func acquireNoWait(p *point) {
+	a := p.victim("acquire", "--no-wait", "--sequence", "7", "job")
+	p.releaseAcquired(a)
+	p.expectFree()
+	if a.code == 0 {
+		p.expectOutdated(6)
+	}
+}
+
+// acquireRelease releases the lock before a late request for it arrives.
+func acquireRelease(p *point) {
+	p.victimThen(p.releaseAcquired, "acquire", "job")
+	p.expectFree()
+}
+
+func release(p *point) {
+	token := p.must("holder", 0, "acquire", "--ttl", "5m", "job")
+	nextHolder := func(a result) {
+		if a.code != 0 {
+			p.run("b", "release", "job", token)
+		}
+		p.must("b", 0, "acquire", "--wait", "3s", "--ttl", "5m", "job")
+	}
+	p.expectCode(p.victimThen(nextHolder, "release", "job", token), 0)
+	p.expectHeld()
+}
+
+// also takes a second lock, whose failed periodic job it must not hide.
+func also(p *point) {
+	p.must("first", 3, p.cron("db", "-c", "exit 3")...)
+	rival := p.rival("run", "db", "-c", "flock -n busy sleep 0.2 || echo >overlap")
+	p.expectRun(p.victim("run", "--also", "db", "job", "-c", job("sleep 0.2", 0)), 0)
+	p.expectFree("b")
+	p.expect(rival().code == 0, "the second host fails")
+	p.expectAlarm()
+}
+
+// notify runs a command between two checks. The second is the victim, and has news to send.
+func notify(p *point, command, news string) {
+	check := []string{"inspect", "--check", "--notify", "cat >>inbox"}
+	p.must("first", 0, p.cron("healthy", "--", "true")...)
+	p.must("b", 0, check...)
+	p.run("first", p.cron("--retry-failed", "job", "-c", command)...)
+	old := len(p.read("inbox"))
+	wasSent := func(words string) bool { return strings.Contains(p.read("inbox")[old:], words) }
+	p.expectCode(p.victim(check...), 0)
+	if p.harmless() {
+		p.expect(wasSent(news), "the check exits without sending its notification")
+		p.expect(!wasSent("cannot") && !wasSent("refuses"), "false alarm about the lock service")
+	}
+	p.run("b", check...) // waits for the lease if the victim has left its lock behind
+	p.expect(wasSent(news), "the notification is lost")
+	sent := p.read("inbox")
+	p.must("b", 0, check...)
+	p.expect(p.read("inbox") == sent, "the notification keeps coming")
+}
+
+func notifyRecovery(p *point) {
+	p.must("first", 3, p.cron("job", "-c", fails)...)
+	notify(p, succeeds, "recovered")
+}
+
+func forget(p *point) {
+	p.must("first", 0, p.cron("job", "-c", succeeds)...)
+	useAgain := func(a result) {
+		if a.code != 0 {
+			p.must("b", 0, "forget", "job")
+		}
+		p.must("b", 3, p.cron("job", "-c", fails)...)
+	}
+	p.expectCode(p.victimThen(useAgain, "forget", "job"), 0)
+	if !p.late { // a late forget is still a forget
+		p.expectAlarm()
+	}
+}
