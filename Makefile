@@ -146,7 +146,7 @@ torture-survival:
 # Inside the package's directory, go test prints each finding at once.
 sweep: export TMPDIR ?= $(shell ./tools/test-tmpdir)
 sweep: servers
-	go test -C testscripts/sweep -vet=off -tags full -timeout 6h -run 'TestSweep//$(value RUN)' \
+	go test -C testscripts/sweep -vet=off -tags full -timeout 6h -run 'TestEachRequest//$(value RUN)' \
 		-backends '$(BACKEND)' -sample $(SAMPLE) -dlock '$(abspath $(DLOCK))'
 
 faults: servers

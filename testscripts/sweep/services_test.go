@@ -34,7 +34,6 @@ var services = map[string]func(*testing.T) service{
 	},
 	"mysql": func(t *testing.T) service {
 		s := mysqltest.Start(t)
-		s.Database("d")
 		return service{s.URL("d"), []string{s.Addr()}}
 	},
 	"postgres": func(t *testing.T) service {

@@ -22,9 +22,9 @@ var (
 	program  = flag.String("dlock", "", "absolute path of the program to test (default: build it)")
 )
 
-// TestSweep has a subtest SERVICE/SCENARIO/FAULT-REQUEST for each point. They mostly wait, so a throttle limits them
+// TestEachRequest has a subtest SERVICE/SCENARIO/FAULT-REQUEST for each point. They mostly wait, so a throttle limits them
 // instead of -parallel.
-func TestSweep(t *testing.T) {
+func TestEachRequest(t *testing.T) {
 	integration.Needs(t, "servers and namespaces")
 	names := chosenServices(t)
 	dlock := *program

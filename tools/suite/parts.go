@@ -94,7 +94,7 @@ var slowTests = []struct {
 	{"faults", "killed dlocks, and servers that hang or restart", waiting, `^Test(FaultTable.*|LongRun)$`},
 	{"controls", "the broken locks that the torture test must find", waiting, `^TestControls$`},
 	{"bench-page", "dlock bench on eight services at once, and its page in a browser", alone, `^TestBenchPage$`},
-	{"sweep", "a sample of make sweep: one fault at a single request", alone, `^TestSweep$`},
+	{"sweep", "a sample of make sweep: one fault at a single request", alone, `^TestEachRequest$`},
 	{"survival", "jobs under one outage after the other", last, `^TestSurvival(Control)?$`},
 	{"outages", "the longest outage that dlock promises to survive", last, `^TestOutageAndCrash`},
 	{"searches", "exhaustive searches, and a year of periods", last, `^Test(ExploreAll|EveryOrderOf.*|Year|YearWithCron|TheModelFindsWrongScripts)$`},
