@@ -193,7 +193,7 @@ test('later steps and the post step need no settings, and keep their own', async
   const job = new Job(t, { NAME: 'settings', BACKEND: process.env.DLOCK_BACKEND }, { DLOCK_BACKEND: undefined });
   await ends(job.main());
   assert.deepEqual(Object.keys(values(job.files.GITHUB_ENV)), ['DLOCK_JOB_LOCKS']);
-  assert.match(await ends(job.plain('dlock run "$NAME" -- true'), 64), /this job holds/);
+  assert.match(await ends(job.plain('dlock run "$NAME" -- true'), 64), /this job already holds/);
   fs.appendFileSync(job.files.GITHUB_ENV, `DLOCK_NAMESPACE=other\nDLOCK_BACKEND=file://${job.dir}/other\nAWS_PROFILE=deploy\n`);
   assert.equal(await ends(job.guarded('echo $DLOCK_NAMESPACE $AWS_PROFILE; dlock run -n "$NAME" -- echo other lock')), 'other deploy\nother lock\n');
   await ends(job.post());

@@ -185,7 +185,7 @@ func (a *Address) readOptions(query string, s Scheme) (err error) {
 		case want != "" && want != "true" && want != "false":
 			return InvalidURL("?tls must be true or false")
 		case want == "false" && a.Files != TLSFiles{}:
-			return InvalidURL("?tls=false excludes ?ca, ?cert, ?key and ?server-name")
+			return InvalidURL("?tls=false cannot be combined with ?ca, ?cert, ?key or ?server-name")
 		default:
 			encrypted = want == "true" || a.Files != TLSFiles{}
 		}

@@ -65,7 +65,7 @@ func (a *app) startKeeper(o *acquireOptions, task background.Task, signals *runn
 
 func endedEarly(o *acquireOptions) error {
 	return &exitError{
-		code: exitUsage, msg: fmt.Sprintf("--pid: process %d has ended before the lock was taken", int(o.pid)),
+		code: exitUsage, msg: fmt.Sprintf("--pid: process %d ended before the lock was taken", int(o.pid)),
 		hint: "in a background subshell, write: dlock run " + text.ShellQuote(o.name) + " -- COMMAND",
 	}
 }

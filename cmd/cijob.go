@@ -16,7 +16,7 @@ func followJobToken(u *ui.Printer, token string) {
 		return
 	}
 	if err := l.UseSettings(); err != nil { // this fails for another user, or in another container
-		u.Progress(l.Name, "using the settings of this step, since those of the action cannot be read: %v", err)
+		u.Progress(l.Name, "using this step's settings, because the action's cannot be read: %v", err)
 	}
 }
 
@@ -81,7 +81,7 @@ func explainJobDeadlock(e *exitError, req backend.Request, h backend.Holder) {
 	if !acquire.OnlyJobHolds(h.Token) {
 		return
 	}
-	e.msg = "this job holds the lock already (" + h.Mode.String() + "), through the dlock action"
+	e.msg = "this job already holds the lock (" + h.Mode.String() + "), through the dlock action"
 	if req.Owner.Watched && h.Mode.Covers(req.Mode) {
 		e.hint = "start the script under the job's lock: dlock run --reentrant -- " + text.ShellQuote(req.Name) + " SCRIPT"
 	}

@@ -27,26 +27,29 @@ type doctorOptions struct {
 	json   bool
 }
 
-const doctorLong = `Check your setup and suggest fixes. To try the lock service, dlock takes, renews
-and releases the lock dlock-doctor, and wakes a waiter for it. If your rights do
-not cover that lock, dlock takes the lock NAME for a moment instead.
-
-The first lines show where the lock NAME is, and where each value comes from.
-Compare them on two hosts to see whether both use the same lock.
-
-  dlock doctor
+const doctorExamples = `  dlock doctor
   dlock doctor --backend redis://localhost
-  dlock doctor --strict && echo ready
+  dlock doctor --strict && echo ready`
+
+const doctorLong = `Check your setup and suggest fixes.
+
+To test the lock service, dlock takes, renews and releases a lock called
+dlock-doctor, and wakes a waiter for it. If you don't have permission to take
+that lock, it briefly takes the lock NAME instead.
+
+The first lines show where the lock NAME is stored and where each setting comes
+from. Compare them on two hosts to see whether both use the same lock.
 
 ` + doctorExitCodes
 
 func newDoctorCmd(a *app) *cobra.Command {
 	o := &doctorOptions{name: "NAME", ttl: duration(locks.DefaultTTL)}
 	c := &cobra.Command{
-		Use:   "doctor [flags] [NAME]",
-		Short: "Check your setup and suggest fixes",
-		Long:  doctorLong,
-		Args:  usage(cobra.MaximumNArgs(1)),
+		Use:     "doctor [flags] [NAME]",
+		Short:   "Check your setup and suggest fixes",
+		Long:    doctorLong,
+		Example: doctorExamples,
+		Args:    usage(cobra.MaximumNArgs(1)),
 		RunE: func(c *cobra.Command, args []string) error {
 			if len(args) > 0 {
 				o.name = args[0]
@@ -65,8 +68,8 @@ func newDoctorCmd(a *app) *cobra.Command {
 		},
 		ValidArgsFunction: a.completeNames,
 	}
-	c.Flags().Var(&o.ttl, "ttl", "check for leases of `D` ($DLOCK_TTL)")
-	addOutageFlag(c.Flags(), "check that jobs survive an outage of the lock service of `D`")
+	c.Flags().Var(&o.ttl, "ttl", "run the checks with a TTL of `D` ($DLOCK_TTL)")
+	addOutageFlag(c.Flags(), "check that jobs survive a lock service outage lasting `D`")
 	c.Flags().BoolVar(&o.strict, "strict", false, "exit with 1 if there are warnings")
 	c.Flags().BoolVar(&o.json, "json", false, "print JSON")
 	return c

@@ -64,12 +64,12 @@ func freeAfterCrash() (code int) {
 	}
 	for i, err := range run.Free() {
 		if err != nil {
-			u.Advise(run.Locks[i].Name, "could not be freed after the crash of dlock, and stays busy until its lease ends: %v", err)
+			u.Advise(run.Locks[i].Name, "could not be freed after dlock crashed, and stays busy until its lease ends: %v", err)
 			code = exitUnavailable
 		}
 	}
 	if code == 0 {
-		u.Detail(run.Locks[0].Name, "freed after the crash of dlock")
+		u.Detail(run.Locks[0].Name, "freed after dlock crashed")
 	}
 	return code
 }

@@ -52,44 +52,49 @@ var inspectFormats = []string{formatText, formatJSON, formatPrometheus}
 // shortestInterval limits the load that --watch causes.
 const shortestInterval = 100 * time.Millisecond
 
-const inspectLong = `Show the holders of a lock, since when and why they hold it, its queue, its last
-run, and the last starts of a periodic job. Without a name, list all
-locks. With names, show all details.
-"dlock list", "dlock ls" and "dlock status" do the same.
+const inspectExamples = `  dlock inspect                     list all locks
+  dlock inspect nightly             show one lock and its queue
+  dlock inspect --check             show only what needs attention
+  dlock inspect --check --notify https://ntfy.example/ops   send alarms, in cron
 
-  dlock inspect                     all locks
-  dlock inspect nightly             one lock and its queue
-  dlock inspect --check             only what needs attention
-  dlock inspect --check --notify https://ntfy.example/ops
-                                    send each alarm once, for cron
-  dlock inspect --path FILE         the lock of flock(1) on a file or directory
-  dlock inspect --watch             refresh every two seconds, until you press q
+  dlock inspect --path FILE         show a file's or directory's flock(1) lock
+  dlock inspect --watch             refresh every two seconds until you press q
   dlock inspect --watch --json      the same for programs, one object per line
-  dlock inspect --format prometheus --output locks.prom
+  dlock inspect --format prometheus --output locks.prom`
 
-Problems are marked with "!", for example a suspended holder. Locks that only
-other programs use may not be listed. Ask for them by name.
+const inspectLong = `Show who holds a lock, since when and why, who is waiting for it, and how its
+last run ended. For a periodic job, also show its recent starts.
 
+Without a name, you get a list of all locks; with names, you get full details.
+"dlock list", "dlock ls" and "dlock status" are other names for this command.
+
+Problems, such as a suspended holder, are marked with "!". Locks that only other
+programs use may be missing from the list, but you can ask for them by name.
 On a terminal the output is coloured, unless NO_COLOR is set.
 
-With --check, print nothing if all is well. Otherwise print a line for each job
-with --cron or --once-per that has failed, crashed or is missed, or has failed
-twice within an hour, for each problem and for each unknown name, and exit
-with 1. A named lock without such a job is reported if its last run failed.
-Without names, warn if there is no job.
+--check prints nothing if all is well. Otherwise it exits with 1 and reports:
 
-With --notify, send only the news: a greeting, each alarm, its recovery, and one
-reminder a day. All hosts with the same RECEIVER send each message once.
+  - --cron and --once-per jobs that failed, crashed or missed a run, or that
+    failed twice within an hour
+  - any other lock you name, if its last run failed
+  - problems, and names that the lock service doesn't know
 
-  https://HOST/PATH         post plain text, as ntfy takes it
+If you give no names and there are no jobs to check, it prints a warning.
+
+--notify sends only changes: a test notification the first time, then each
+alarm, its recovery, and one reminder a day. Hosts that use the same RECEIVER
+coordinate, so you get each message once. RECEIVER can be:
+
+  https://HOST/PATH         post plain text, for example to ntfy
   slack+https://HOST/PATH   post JSON for Slack, Mattermost, or Discord's /slack
   any other value           run this shell command with the message as its input
 
-Exit with 1 only if the URL does not answer with 2xx, or the command fails, or
-either takes more than 30 seconds. The next check then sends the message again.
+With --notify, exit code 1 only means that delivery failed: the URL didn't
+answer with 2xx, the command failed, or either took more than 30 seconds. The
+next check then sends the message again.
 
-With --quiet, print nothing. Without --check, the exit code is then 0 if all
-named locks are held, and 1 if one of them is free.
+--quiet prints nothing. Without --check, the exit code is then 0 if all the
+locks you name are held, and 1 if any of them is free.
 
 ` + inspectExitCodes
 
@@ -98,8 +103,9 @@ func newInspectCmd(a *app, runF func(*inspectOptions) error) *cobra.Command {
 	c := &cobra.Command{
 		Use:     "inspect [flags] [NAME…]",
 		Aliases: []string{"list", "ls", "status"},
-		Short:   "Show the holders of each lock, and its queue",
+		Short:   "Show who holds each lock, and check for failed or missed jobs",
 		Long:    inspectLong,
+		Example: inspectExamples,
 		RunE: func(c *cobra.Command, args []string) error {
 			o.names = distinct(args)
 			o.quiet = isOn(c.Flags(), "quiet") // $DLOCK_QUIET does not count here
@@ -117,14 +123,14 @@ func newInspectCmd(a *app, runF func(*inspectOptions) error) *cobra.Command {
 		ValidArgsFunction: a.completeNames,
 	}
 	flags := c.Flags()
-	flags.StringVar(&o.path, "path", "", "show the lock of flock(1) on `FILE`, instead of named locks")
-	flags.BoolVar(&o.health, "check", false, "print only failed or missed periodic jobs and problems, and exit with 1 if there are any")
-	flags.StringArrayVar(&o.notify, "notify", nil, "with --check: send what is new to `RECEIVER`, a URL or a shell command, once for all hosts")
+	flags.StringVar(&o.path, "path", "", "show the flock(1) lock on `FILE` (instead of named locks)")
+	flags.BoolVar(&o.health, "check", false, "print only problems and failed or missed jobs; exit with 1 if there are any")
+	flags.StringArrayVar(&o.notify, "notify", nil, "with --check: send alarms to `RECEIVER` (a URL or a shell command), once across all hosts")
 	flags.BoolVar(&o.json, "json", false, "print JSON")
-	flags.StringVar(&o.format, "format", formatText, "`FORMAT`: text, json or prometheus")
-	flags.BoolVar(&o.watch, "watch", false, "refresh until q or Ctrl-C")
+	flags.StringVar(&o.format, "format", formatText, "`FORMAT` is text, json or prometheus")
+	flags.BoolVar(&o.watch, "watch", false, "refresh until you press q or Ctrl-C")
 	flags.Var(&o.interval, "interval", "with --watch: refresh every `D`")
-	flags.StringVar(&o.output, "output", "", "write to `FILE`, and replace it atomically")
+	flags.StringVar(&o.output, "output", "", "write to `FILE`, replacing it atomically")
 	completeValues(c, "format", inspectFormats...)
 	return c
 }
@@ -158,7 +164,7 @@ func (o *inspectOptions) check(flags flagSet) error {
 	case o.quiet && (o.watch || o.output != ""):
 		return usageError("--quiet cannot be combined with --watch or --output")
 	case o.json && flags.Changed("format") && o.format != formatJSON:
-		return usageError("--json and --format %s exclude each other", o.format)
+		return usageError("--json and --format %s cannot be combined", o.format)
 	case !slices.Contains(inspectFormats, o.format):
 		return usageError("--format must be text, json or prometheus")
 	case flags.Changed("interval") && !o.watch:

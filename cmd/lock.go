@@ -107,7 +107,7 @@ func (a *app) notBorrowed(service *locks.Service, plan locks.Plan, err error) er
 	if errors.Is(err, backend.ErrRunning) {
 		return &exitError{
 			code: exitUsage, lock: name, msg: "this token belongs to a dlock run, or to a script that dlock cannot reach from here",
-			hint: "inside that run or script, use --reentrant in place of --token",
+			hint: "inside that run or script, use --reentrant instead of --token",
 		}
 	}
 	return a.tokenFailed(service, name, plan.Token, err)
@@ -147,7 +147,7 @@ func (a *app) notAcquired(req backend.Request, f *lockFlags, err error) error {
 		return a.gaveUp(req, f, late.Busy, "not acquired within "+f.wait.String())
 	}
 	if full, ok := errors.AsType[*acquire.QueueFullError](err); ok {
-		return a.gaveUp(req, f, full.Busy, "enough others wait already (--max-waiters "+f.maxWaiters.String()+")")
+		return a.gaveUp(req, f, full.Busy, "too many others are already waiting (--max-waiters "+f.maxWaiters.String()+")")
 	}
 	if early, ok := errors.AsType[*held.EarlyLossError](err); ok && req.Detached {
 		return lostToken(early)

@@ -74,15 +74,15 @@ func (f *lockFlags) check(flags flagSet) error {
 	f.waitSet, f.slotsSet = flags.Changed("wait"), flags.Changed("slots")
 	switch {
 	case f.noWait && f.waitSet:
-		return usageError("--no-wait and --wait exclude each other")
+		return usageError("--no-wait and --wait cannot be combined")
 	case flags.Changed("max-waiters") && f.maxWaiters < 1:
 		return usageError("--max-waiters must be at least 1, not %d. To give up if the lock is busy, use --no-wait", f.maxWaiters)
 	case f.shared && f.exclusive:
-		return usageError("--shared and --exclusive exclude each other")
+		return usageError("--shared and --exclusive cannot be combined")
 	case f.shared && f.slotsSet:
-		return usageError("--shared and --slots exclude each other")
+		return usageError("--shared and --slots cannot be combined")
 	case f.exclusive && f.slotsSet:
-		return usageError("--exclusive and --slots exclude each other")
+		return usageError("--exclusive and --slots cannot be combined")
 	case f.slotsSet && f.slots < 1:
 		return usageError("--slots must be at least 1, not %d", f.slots)
 	}
@@ -91,15 +91,15 @@ func (f *lockFlags) check(flags flagSet) error {
 	}
 	switch {
 	case f.noWait && f.maxWaiters > 0:
-		return usageError("--no-wait and --max-waiters exclude each other")
+		return usageError("--no-wait and --max-waiters cannot be combined")
 	case f.noWait && f.replace:
-		return usageError("--no-wait and --replace exclude each other: the holder needs time to stop its command")
+		return usageError("--no-wait and --replace cannot be combined: the holder needs time to stop its command")
 	case f.replace && (f.shared || f.slotsSet):
 		return usageError("--replace needs an exclusive lock, without --shared or --slots")
 	case f.supersede && f.replace:
-		return usageError("--supersede and --replace exclude each other: the first waits for the holder, and the second stops it")
+		return usageError("--supersede and --replace cannot be combined: the first waits for the holder, and the second stops it")
 	case f.supersede && f.noWait:
-		return usageError("--no-wait and --supersede exclude each other: the newest run must wait for the holder")
+		return usageError("--no-wait and --supersede cannot be combined: the newest run must wait for the holder")
 	case f.supersede && (f.shared || f.slotsSet):
 		return usageError("--supersede needs an exclusive lock, without --shared or --slots")
 	}
@@ -112,7 +112,7 @@ func checkExitCode(flag string, code count) error {
 	case code < 0 || code > 255:
 		return usageError("--%s must be between 0 and 255, not %d", flag, code)
 	case slices.Contains(reserved, int(code)):
-		return usageError("--%s %d has another meaning; choose a different number", flag, code)
+		return usageError("--%s %d is reserved; choose a different number", flag, code)
 	}
 	return nil
 }

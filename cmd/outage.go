@@ -81,7 +81,7 @@ func (a *app) warnShortLease(req backend.Request, lease backend.Lease, limits ba
 	case a.settings.given("ttl") != notGiven && req.TTL < limits.TTLFor(limits.Outage, req.Grace):
 		a.ui.Detail(req.Name, "with a TTL of %s, the job will survive an outage of %s, not %s", text.Exact(req.TTL), text.Exact(survives), text.Exact(limits.Outage))
 	default:
-		a.ui.Warn(req.Name, "the job will survive an outage of %s, not %s, since %s:// grants no longer lease",
+		a.ui.Warn(req.Name, "the job will survive an outage of %s, not %s, since %s:// does not grant a longer lease",
 			text.Exact(survives), text.Exact(limits.Outage), limits.Kind)
 	}
 }

@@ -51,7 +51,7 @@ func (o *jobOptions) usePool() error {
 	case len(o.pool) == 0:
 		return nil
 	case slices.Contains(o.pool, ""):
-		return &exitError{code: exitUsage, msg: "--pool has an empty member", hint: "separate the members by commas: --pool gpu0,gpu1,gpu2"}
+		return &exitError{code: exitUsage, msg: "--pool has an empty member", hint: "separate the members with commas: --pool gpu0,gpu1,gpu2"}
 	case len(o.pool) > mostMembers:
 		return usageError("--pool may have at most %d members, not %d", mostMembers, len(o.pool))
 	}

@@ -39,7 +39,7 @@ func (f *reportFlags) open(flags flagSet) error {
 	switch {
 	case flags.Changed("report") && flags.Changed("report-fd"):
 		f.file = ""
-		return usageError("--report and --report-fd exclude each other")
+		return usageError("--report and --report-fd cannot be combined")
 	case flags.Changed("report"):
 		if err := atomicfile.Check(f.file); err != nil {
 			f.file = "" // do not write to it

@@ -181,7 +181,7 @@ func usage(check cobra.PositionalArgs) cobra.PositionalArgs {
 func (a *app) loadSettings(flags flagSet) error {
 	a.settings.flags = flags
 	if flags.Changed("backend") && flags.Changed("backend-file") {
-		return usageError("--backend and --backend-file exclude each other")
+		return usageError("--backend and --backend-file cannot be combined")
 	}
 	return a.settings.configure(a.ui)
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // keepServer is the remedy for a background process that must outlive the job.
-const keepServer = "If a server must stay without the lock, start it with setsid"
+const keepServer = "To leave a server running without the lock, start it with setsid"
 
 // runEvents prints what happens during a run.
 type runEvents struct {
@@ -56,7 +56,7 @@ func (r *runEvents) Runner(e runner.Event) {
 		r.ui.Warn(name, "got %s again: killing the command with SIGKILL", signalName(e.Signal))
 	case runner.Killed:
 		if e.Grace > 0 {
-			r.ui.Warn(name, "the command still ran %s after %v, and got SIGKILL", text.Short(e.Grace), &r.opts.stop.signal)
+			r.ui.Warn(name, "the command was still running %s after %v, and got SIGKILL", text.Short(e.Grace), &r.opts.stop.signal)
 		} else {
 			r.ui.Warn(name, "no time was left for %v, so the command got SIGKILL", &r.opts.stop.signal)
 		}
@@ -73,7 +73,7 @@ func (r *runEvents) Runner(e runner.Event) {
 	case runner.StoppingBackground:
 		r.ui.Note(name, "the command ended, but left running: %s. Stopping them", list)
 	case runner.LeavingDaemons:
-		r.ui.Advise(name, "the command ended, and left a daemon that goes on without the lock: %s", list)
+		r.ui.Advise(name, "the command ended, and left a daemon that keeps running without the lock: %s", list)
 		r.ui.Hint("to keep the lock for daemons, add --background wait-daemons")
 	case runner.NotPermitted:
 		r.notPermitted(list)

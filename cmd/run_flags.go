@@ -69,7 +69,7 @@ func (o *runOptions) addFlags(c *cobra.Command) {
 type conflict struct{ flag, others, why string }
 
 var runConflicts = []conflict{
-	{"token", "token-file", "each names the token"},
+	{"token", "token-file", "both supply the token"},
 	{"token", takingFlags, "dlock acquire has already taken the lock"},
 	{"token-file", takingFlags, "dlock acquire has already taken the lock"},
 	{"path", "backend backend-file namespace also also-shared", "the file itself is the only lock"},
@@ -90,7 +90,7 @@ func checkConflicts(flags flagSet, lists ...[]conflict) error {
 	for _, c := range slices.Concat(lists...) {
 		for other := range strings.FieldsSeq(c.others) {
 			if isOn(flags, c.flag) && isOn(flags, other) {
-				return usageError("--%s and --%s exclude each other: %s", c.flag, other, c.why)
+				return usageError("--%s and --%s cannot be combined: %s", c.flag, other, c.why)
 			}
 		}
 	}

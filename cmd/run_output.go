@@ -8,8 +8,8 @@ import (
 	"github.com/dlock/dlock/internal/locks/schedule"
 )
 
-const logUsage = "append the command's output to `FILE`. If a job with --cron or --once-per fails, its last lines reach " +
-	"the lock service and the receivers of alarms"
+const logUsage = "append the command's output to `FILE`. If a job with --cron or --once-per fails, an excerpt is stored in " +
+	"the lock service and included in alarms"
 
 // NotLogged warns that the job runs without its log.
 func (r *runEvents) NotLogged(path string, err error) {
@@ -35,7 +35,7 @@ func (a *app) warnOfBashRedirection(o *runOptions) {
 	}
 	if shell, _ := filepath.EvalSymlinks("/bin/sh"); filepath.Base(shell) == "dash" {
 		a.ui.Warn(o.name, "-c uses /bin/sh, which is dash. There, &> sends the command to the background, and its exit code is lost. "+
-			"In place of -c, write: -- bash -c")
+			"Instead of -c, write: -- bash -c")
 	}
 }
 

@@ -22,7 +22,7 @@ func (f *oncePerFlags) parseCron(flags flagSet, wait duration) (p schedule.Perio
 	for _, other := range []string{"once-per", "aligned", "period-offset"} {
 		if flags.Changed(other) {
 			return p, &exitError{
-				code: exitUsage, msg: fmt.Sprintf("--cron and --%s exclude each other: the expression already says when the job is due", other),
+				code: exitUsage, msg: fmt.Sprintf("--cron and --%s cannot be combined: the expression already says when the job is due", other),
 				hint: "leave out --" + other,
 			}
 		}
@@ -49,7 +49,7 @@ func (f *oncePerFlags) parseCron(flags flagSet, wait duration) (p schedule.Perio
 
 // needsCron returns the error for an expression in --once-per. Without quotes, only its first field arrives.
 func needsCron(period string) error {
-	e := &exitError{code: exitUsage, msg: fmt.Sprintf("invalid --once-per %q: the schedule of a crontab needs --cron", period), hint: cronHint}
+	e := &exitError{code: exitUsage, msg: fmt.Sprintf("invalid --once-per %q: a crontab schedule needs --cron", period), hint: cronHint}
 	if _, err := schedule.Cron(period, time.UTC, defaultMaxLate); err == nil {
 		e.hint = "write: --cron " + text.ShellQuote(period)
 	}
@@ -70,9 +70,9 @@ func (r *runEvents) SharesName(name string, c schedule.Conflict) { warnSharedNam
 func warnSharedName(u *ui.Printer, name string, c schedule.Conflict) {
 	switch c {
 	case schedule.SecondJob:
-		u.Warn(name, "the last start had another schedule and another command. A second job needs its own name, and --also %s", text.ShellQuote(name))
+		u.Warn(name, "the last start had a different schedule and command. A second job needs its own name, and --also %s", text.ShellQuote(name))
 	case schedule.SecondLine:
-		u.Warn(name, "an earlier --cron has returned, so two crontab lines may share this name, and the check watches only one. %s", secondLineRemedy(name))
+		u.Warn(name, "--cron changed back to an earlier schedule, so two crontab lines may share this name, and the check watches only one. %s", secondLineRemedy(name))
 	}
 }
 
@@ -97,7 +97,7 @@ func (a *app) explainCronSkip(o *runOptions, summary *runSummary, by *schedule.S
 	case by.Rescheduled:
 		msg += "; the new schedule is stored"
 	case startedTwice && !a.ui.Terminal:
-		msg += "; if cron has started both, its times differ from --cron"
+		msg += "; if cron started both, its times differ from --cron"
 	}
 	msg += o.oncePer.remarkOnTZ()
 	summary.Message = msg
@@ -122,7 +122,7 @@ func (a *app) printCronSkip(name, msg string, needsAttention bool) {
 func (a *app) excuseBusy(o *runOptions, summary *runSummary, busy *exitError) error {
 	switch r := busy.refusal; {
 	case r.Yielded:
-		summary.Message = "skipped, since another start runs the job for this time"
+		summary.Message = "skipped, since another start is handling this scheduled time"
 		a.printCronSkip(o.name, summary.Message, false)
 		return &exitError{code: int(o.skippedCode), outcome: outcomeSkipped}
 	case r.Overrun:

@@ -100,7 +100,7 @@ func (f *oncePerFlags) loadZone() (*time.Location, error) {
 	zone, err := time.LoadLocation(f.zone)
 	if err != nil || f.zone == "" {
 		return nil, &exitError{
-			code: exitUsage, msg: fmt.Sprintf("unknown --time-zone %q: use a name such as UTC or Europe/Berlin. Upper and lower case matter", f.zone),
+			code: exitUsage, msg: fmt.Sprintf("unknown --time-zone %q: use a name such as UTC or Europe/Berlin. Names are case-sensitive", f.zone),
 			hint: "list the names: timedatectl list-timezones",
 		}
 	}

@@ -49,7 +49,7 @@ func (s settings) configure(u *ui.Printer) error {
 	switch strings.ToLower(quiet.value) {
 	case "1", "true", "yes":
 		if u.Verbose {
-			return usageError("--quiet and --verbose exclude each other")
+			return usageError("--quiet and --verbose cannot be combined")
 		}
 		u.Quiet = true
 	case "", "0", "false", "no":

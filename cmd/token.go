@@ -23,7 +23,7 @@ type tokenSource struct {
 }
 
 func (t *tokenSource) addFileFlag(flags flagSet) {
-	flags.StringVar(&t.file, "token-file", "", "read the token of dlock acquire from `FILE`")
+	flags.StringVar(&t.file, "token-file", "", "read dlock acquire's token from `FILE`")
 }
 
 // read completes the value for the lock name. With short, a file may have only the first characters of a token.

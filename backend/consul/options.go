@@ -67,7 +67,7 @@ func ParseURL(raw string) (o Options, err error) {
 	case a.User != "":
 		return o, backend.InvalidURL("write a colon before an ACL token: consul://:TOKEN@HOST")
 	case a.Password != "" && c.TokenFile != "":
-		return o, backend.InvalidURL("?token-file and a token in the URL exclude each other")
+		return o, backend.InvalidURL("?token-file and a token in the URL cannot be combined")
 	default:
 		c.Token = a.Password
 	}

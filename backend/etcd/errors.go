@@ -79,7 +79,7 @@ func (b *Backend) translate(status int, body []byte) error {
 	case strings.Contains(words, "user name is empty"):
 		denied("needs a user and a password: etcd://USER:PASSWORD@HOST")
 	case strings.Contains(words, "permission denied"):
-		denied("refuses this user; dlock needs this right: etcdctl role grant-permission ROLE --prefix=true readwrite %s", text.ShellQuote(b.opts.directory()))
+		denied("refuses this user; dlock needs this permission: etcdctl role grant-permission ROLE --prefix=true readwrite %s", text.ShellQuote(b.opts.directory()))
 	case strings.Contains(words, "for learner"): // another server will answer
 		e.Final, e.Unchanged = false, true
 	case strings.Contains(words, noSpace): // etcd still applies the request that exceeds its quota

@@ -24,7 +24,7 @@ func Default() (Options, error) {
 	dir := filepath.Join(home, userDir)
 	if isServiceAccount(os.Geteuid(), home) {
 		if dir, err = accountDir(dir, accountBase); err != nil {
-			return Options{}, unavailable("default lock directory: this user cannot write to %s, and %v; name a directory with --backend file:///dir", home, err)
+			return Options{}, unavailable("default lock directory: this user cannot write to %s, and %v; choose a directory with --backend file:///dir", home, err)
 		}
 	}
 	return Options{Dir: dir, Implicit: true, homeRisk: homeRisk}, nil

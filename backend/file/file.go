@@ -100,7 +100,7 @@ func (b *Backend) Limits() backend.Limits {
 // networkError refuses a directory on this kind of network file system.
 func networkError(dir, kind string) error {
 	return unavailable("lock directory: %s is on a network file system (%s), where two hosts may run the job at once; "+
-		"name a local directory with --backend file:///dir, or accept that with %s", dir, kind, acceptingFlag(dir))
+		"choose a local directory with --backend file:///dir, or accept that with %s", dir, kind, acceptingFlag(dir))
 }
 
 func acceptingFlag(dir string) string {

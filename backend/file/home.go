@@ -34,7 +34,7 @@ func homeDir(uid int) (string, risk, error) {
 	}
 	home, r := chooseHome(uid, own, former)
 	if !filepath.IsAbs(home) {
-		return "", r, fmt.Errorf("user id %d has no home directory in the password database; name a directory with --backend file:///dir", uid)
+		return "", r, fmt.Errorf("user id %d has no home directory in the password database; choose a directory with --backend file:///dir", uid)
 	}
 	return home, r, nil
 }

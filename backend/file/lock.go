@@ -64,7 +64,7 @@ func (b *Backend) openLock(name string, create bool) (*lock, error) {
 		d, err = b.createDir()
 	}
 	if create && b.opts.Implicit && errors.Is(err, backend.ErrDenied) {
-		err = fmt.Errorf("%w; name a directory of this user's with --backend file:///dir", err)
+		err = fmt.Errorf("%w; choose a directory that this user owns with --backend file:///dir", err)
 	}
 	if err != nil {
 		return nil, err

@@ -51,7 +51,7 @@ func (o Options) cluster() (c *cluster, err error) {
 	case mayUsePod && (o.InCluster || errors.Is(err, errNoContext) || errors.Is(err, errNoCluster)):
 		c, err = fromPod(address)
 	case o.InCluster:
-		err = errors.New("?in-cluster=true works only in a pod, and excludes ?kubeconfig and ?context")
+		err = errors.New("?in-cluster=true works only in a pod, and cannot be combined with ?kubeconfig or ?context")
 	case mayUsePod && err != nil:
 		err = fmt.Errorf("%w; add ?in-cluster=true to use the cluster of this pod", err)
 	case mayUsePod && c.isOwn(address):

@@ -143,7 +143,7 @@ func (o *Options) setServer(raw string, a backend.Address, file optionFile) erro
 	tcp := strings.EqualFold(file.values["protocol"], "tcp")
 	switch {
 	case o.Socket != "" && len(a.Hosts) > 0 && !strings.HasPrefix(a.Hosts[0], "localhost:"):
-		return backend.InvalidURL("a host and ?socket exclude each other")
+		return backend.InvalidURL("a host and ?socket cannot be combined")
 	case o.Socket != "":
 	case len(a.Hosts) > 0:
 		o.Addr = a.Hosts[0]

@@ -116,7 +116,7 @@ func (o *Options) setTLS(options map[string]string, file optionFile) error {
 	switch inURL := files != (backend.TLSFiles{}); {
 	case err != nil:
 	case inURL && mode == tlsDisabled:
-		err = backend.InvalidURL("?tls=false excludes ?ca, ?cert, ?key and ?server-name")
+		err = backend.InvalidURL("?tls=false cannot be combined with ?ca, ?cert, ?key or ?server-name")
 	case mode == noTLSMode:
 		if mode, err = file.tlsMode(); inURL && mode < tlsVerifyCA {
 			mode = tlsVerifyIdentity

@@ -112,7 +112,7 @@ func (b *Backend) checkRights(s serverState) backend.Check {
 	const check = "rights"
 	switch {
 	case s.hasTable && !s.mayUse:
-		return backend.Problem(check, backend.Fail, "let an administrator run: "+b.opts.setup(), "this user lacks a right on the table dlock_lock")
+		return backend.Problem(check, backend.Fail, "let an administrator run: "+b.opts.setup(), "this user lacks a permission on the table dlock_lock")
 	case s.hasTable:
 		return backend.Good(check, "this user may use the table dlock_lock")
 	case !s.mayCreate:

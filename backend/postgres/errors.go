@@ -61,7 +61,7 @@ type serverError struct {
 // backend.ErrUnavailable in the words of the server.
 var serverErrors = []serverError{
 	{wrongPassword, backend.ErrDenied, true, "%s refuses this user name or password. Put both into ~/.pgpass, or into the URL and the URL into a file (--backend-file)"},
-	{insufficientPrivilege, backend.ErrDenied, true, "%s: this user lacks a right that dlock needs"},
+	{insufficientPrivilege, backend.ErrDenied, true, "%s: this user lacks a permission that dlock needs"},
 	{readOnlyTransaction, backend.ErrUnavailable, false, readOnly},
 	{tooManyConnections, backend.ErrUnavailable, false, "%s has too many connections (max_connections). Each waiting process needs one, but not behind PgBouncer"},
 	{lockNotAvailable, backend.ErrUnavailable, false, "%s: another transaction has locked the row of this lock in the table dlock_lock"},

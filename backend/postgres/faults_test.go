@@ -78,7 +78,7 @@ func TestRefusals(t *testing.T) {
 		{"no database", server.URL("none"), backend.ErrUnavailable, `database "none" does not exist`},
 		{"no right to create", as("guest", "d"), backend.ErrDenied, "CREATE TABLE IF NOT EXISTS public.dlock_lock"},
 		{"no right to use", as("guest", "d?schema=ours"), backend.ErrDenied, `GRANT USAGE ON SCHEMA "ours" TO "guest"; GRANT SELECT, INSERT`},
-		{"a read-only role", as("reader", "d?schema=ours"), backend.ErrDenied, "lacks a right"},
+		{"a read-only role", as("reader", "d?schema=ours"), backend.ErrDenied, "lacks a permission"},
 		{"no schema", server.URL("d") + "?schema=none", backend.ErrInvalid, "does not exist"},
 		{"other columns", server.URL("d") + "?schema=theirs", backend.ErrUnavailable, "dlock does not touch it"},
 	} {

@@ -130,7 +130,7 @@ func urlSettings(raw string, a backend.Address) (settings, error) {
 		hosts, ports = append(hosts, host), append(ports, port)
 	}
 	if len(hosts) > 0 && s.has("host") && !(slices.Equal(hosts, []string{"localhost"}) && isSocket(s.get("host"))) {
-		return nil, backend.InvalidURL("a host and ?host exclude each other")
+		return nil, backend.InvalidURL("a host and ?host cannot be combined")
 	}
 	s.add("host", strings.Join(hosts, ","), fromURL)
 	if cmp.Or(ports...) != "" {

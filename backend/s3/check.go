@@ -69,7 +69,7 @@ func (b *Backend) checkWrites(ctx context.Context) []backend.Check {
 	case errors.Is(err, backend.ErrUnsupported):
 		return []backend.Check{backend.Problem(check, backend.Fail, "use Amazon S3, or a store that supports conditional writes", "%v", err)}
 	case errors.Is(err, errDeleteRace):
-		return []backend.Check{backend.Problem(check, backend.Warn, "take the right s3:DeleteObject away from this user", "%v", err)}
+		return []backend.Check{backend.Problem(check, backend.Warn, "revoke this user's s3:DeleteObject permission", "%v", err)}
 	case err != nil:
 		return []backend.Check{backend.Problem(check, backend.Warn, "run dlock doctor again", "they cannot be checked: %v", err)}
 	}

@@ -105,7 +105,7 @@ func (o *Options) auth(v string) error {
 	case !ok || scheme == "" || data == "":
 		return backend.InvalidURL("?auth is SCHEME:DATA, as in digest:user:password")
 	case o.AuthScheme != "":
-		return backend.InvalidURL("?auth and a user before the host exclude each other")
+		return backend.InvalidURL("?auth and a user before the host cannot be combined")
 	}
 	o.AuthScheme, o.Auth = scheme, data
 	return nil

@@ -128,7 +128,7 @@ func parse(args []string) (*commandLine, *failure) {
 	case f != nil, c.request != None:
 		return c, f
 	case c.noFork && c.closeFile:
-		return c, fail(exitUsage, "--no-fork and --close exclude each other")
+		return c, fail(exitUsage, "--no-fork and --close cannot be combined")
 	case c.command != nil && !c.inherited:
 		return c, fail(exitUsage, "write -c after the file")
 	case len(args) == 0 && !c.inherited:

@@ -37,7 +37,7 @@ func WarnMisread(u *ui.Printer, c *cobra.Command, line, args []string) {
 			u.Warn(name, "this was taken as a lock name, and not as a flag")
 			u.FollowUp(dashHint)
 		case strings.TrimSpace(name) != name && (c.Name() == "run" || u.ForPeople()):
-			u.Warn("", "the lock name %q begins or ends with a space, so it is another lock than %q", name, strings.TrimSpace(name))
+			u.Warn("", "the lock name %q begins or ends with a space, so it is not the same lock as %q", name, strings.TrimSpace(name))
 		case strings.Contains(name, "*") && (c.Name() == "inspect" || c.Name() == "forget"):
 			u.Hint("%q is one lock name, and not a pattern. To list all locks: %s", name, Suggest(c.Flags(), "inspect"))
 		}
@@ -61,7 +61,7 @@ func warnCommas(u *ui.Printer, flags *pflag.FlagSet, flag string) {
 			}
 		}
 		if strings.Contains(name, ",") && len(separate) > 0 {
-			u.Warn(name, "--%s takes no list, so this is one lock with a comma in its name", flag)
+			u.Warn(name, "--%s does not take a list, so this is one lock with a comma in its name", flag)
 			u.FollowUp("write one flag for each lock: " + strings.Join(separate, " "))
 		}
 	}

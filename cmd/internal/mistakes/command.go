@@ -71,9 +71,9 @@ func (r Run) NotFound(start *runner.StartError) *Error {
 		e.Hint = "the lock name comes first: dlock run NAME -- " + text.ShellQuote(r.Name) + " [ARG…]"
 		e.NameInDoubt = true
 	case strings.HasPrefix(command, "-"):
-		e.Hint = fmt.Sprintf("write the flags of dlock before the lock name %q; %s", r.Name, form)
+		e.Hint = fmt.Sprintf("put dlock's flags before the lock name %q; %s", r.Name, form)
 		if nameIsProgram {
-			e.Hint = fmt.Sprintf("write the flags of dlock before the lock name %q, or is the name missing? %s", r.Name, form)
+			e.Hint = fmt.Sprintf("put dlock's flags before the lock name %q, or is the name missing? %s", r.Name, form)
 			e.NameInDoubt = true
 		}
 	case assigns && !strings.ContainsAny(variable, "/ \t\n"):
@@ -87,7 +87,7 @@ func (r Run) NotFound(start *runner.StartError) *Error {
 		e.Hint = fmt.Sprintf("%q was taken as the lock name; is that missing? %s", r.Name, form)
 		e.NameInDoubt = true
 	case !r.Named && slices.Index(r.Command, "--") == 1:
-		e.Hint = fmt.Sprintf("only one word may stand between the flags and the --, and %q was taken as the lock name; %s", r.Name, form)
+		e.Hint = fmt.Sprintf("only one word may come between the flags and the --, and %q was taken as the lock name; %s", r.Name, form)
 		e.NameInDoubt = true
 	case r.Named && start.Code == 127 && !strings.Contains(command, "/"):
 		e.Hint = "write the full path, since no directory in PATH contains this program"

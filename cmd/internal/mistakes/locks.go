@@ -92,7 +92,7 @@ func hintPath(u *ui.Printer, limits backend.Limits, req backend.Request) {
 		shared = "--shared "
 	}
 	u.Warn(req.Name, "this is a lock name and not a file, so it does not exclude flock(1) or dlock flock")
-	u.FollowUp(fmt.Sprintf("to lock that file of this host: dlock run %s--path %s -- COMMAND", shared, text.ShellQuote(path)))
+	u.FollowUp(fmt.Sprintf("to lock that file on this host: dlock run %s--path %s -- COMMAND", shared, text.ShellQuote(path)))
 }
 
 // MeantPath returns the file that a user of flock(1) would mean by this name, or "".
@@ -126,5 +126,5 @@ func SchemeOnly(url string) string { return backend.SchemeOf(url) + "://…" }
 // WarnMisplacedURL warns of a name for which IsMisplacedURL is true.
 func WarnMisplacedURL(u *ui.Printer, url, subcommand string) {
 	u.Warn(url, "this URL was taken as a lock name")
-	u.FollowUp("name the lock service with a flag: dlock " + subcommand + " --backend URL NAME")
+	u.FollowUp("pass the lock service as a flag: dlock " + subcommand + " --backend URL NAME")
 }

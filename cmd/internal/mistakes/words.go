@@ -25,11 +25,11 @@ var intents = []struct{ words, purpose, command, args string }{
 	{"log logs history last", "see the last run (its output is in the file of --log)", "inspect", "NAME"},
 	{"show info describe who ps top watch", "see holders and waiters", "inspect", "NAME"},
 	{"rm remove delete prune clean", "remove a free lock", "forget", "NAME"},
-	{"extend refresh", "extend a lock of dlock acquire", "renew", "NAME TOKEN"},
+	{"extend refresh", "extend a lock taken with dlock acquire", "renew", "NAME TOKEN"},
 	{"check test ping", "check the lock service", "doctor", ""},
 }
 
-const backendHint = "name the lock service with a flag: dlock run --backend URL NAME -- COMMAND"
+const backendHint = "pass the lock service as a flag: dlock run --backend URL NAME -- COMMAND"
 
 // UnknownSubcommand returns the error for a first word that is not a subcommand.
 func UnknownSubcommand(c *cobra.Command, args []string) error {

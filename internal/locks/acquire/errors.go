@@ -38,7 +38,7 @@ func (*TimeoutError) Error() string { return "not acquired in time" }
 type QueueFullError struct{ Busy *backend.BusyError }
 
 // Error returns a short text. The caller prints the holders.
-func (*QueueFullError) Error() string { return "too many others wait already" }
+func (*QueueFullError) Error() string { return "too many others are already waiting" }
 
 // ReplacedError means that a newer run with --replace or --supersede came before this one started.
 type ReplacedError struct {

@@ -69,7 +69,7 @@ func splitExpression(text string) ([]string, error) {
 	case strings.HasPrefix(lower, "@"):
 		return nil, errors.New("use @hourly, @daily, @weekly, @monthly, @yearly, or five fields")
 	case strings.Contains(lower, "tz="):
-		return nil, errors.New("name the zone with --time-zone")
+		return nil, errors.New("set the zone with --time-zone")
 	case len(words) > len(fields):
 		return nil, fmt.Errorf("it has %d fields instead of five; leave out seconds, years and the user", len(words))
 	case len(words) < len(fields):

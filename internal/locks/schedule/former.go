@@ -11,7 +11,7 @@ type Conflict int
 // The kinds of conflicts.
 const (
 	NoConflict Conflict = iota
-	SecondJob           // the last start had another schedule and another command
+	SecondJob           // the last start had a different schedule and command
 	SecondLine          // the job returns to an expression that it has had before
 )
 

@@ -133,7 +133,7 @@ func (d *doctor) reach(ctx context.Context) bool {
 		d.fail("authenticated", "", err)
 	case d.isDenied(err):
 		d.add(backend.Good("reachable", "the service answers"))
-		d.fail("authenticated", "check the user name, the password and the rights of this user"+d.nameHint(), err)
+		d.fail("authenticated", "check the user name, the password and this user's permissions"+d.nameHint(), err)
 	case err != nil:
 		hint := "" // other errors contain their own advice
 		switch {

@@ -156,8 +156,8 @@ func TestCheckOutage(t *testing.T) {
 		{backend.Limits{}, ttl, ttl, backend.OK, "up to 15s with a TTL of 30s. If a failover takes longer"},
 		{backend.Limits{Outage: outage}, ttl, ttl, backend.Warn, "use --ttl 2m19s"},
 		{backend.Limits{Outage: outage}, 139 * time.Second, 139 * time.Second, backend.OK, "up to 2m "},
-		{backend.Limits{Outage: outage}, 139 * time.Second, ttl, backend.Warn, "grants no lease that is long enough"},
-		{backend.Limits{Outage: outage, MaxLease: ttl}, ttl, ttl, backend.Warn, "grants no lease that is long enough"},
+		{backend.Limits{Outage: outage}, 139 * time.Second, ttl, backend.Warn, "does not grant a lease long enough"},
+		{backend.Limits{Outage: outage, MaxLease: ttl}, ttl, ttl, backend.Warn, "does not grant a lease long enough"},
 		{backend.Limits{Outage: outage, EndsWithConnection: true}, ttl, ttl, backend.Warn, "when its connection ends"},
 		{backend.Limits{Outage: outage, NoDeadline: true}, ttl, 0, backend.OK, "no lease"},
 	} {

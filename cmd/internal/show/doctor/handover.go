@@ -77,7 +77,7 @@ func (d *doctor) handOver(ctx context.Context, first backend.Hold, roundTrip tim
 	case w.err != nil:
 		d.fail(check, "dlock run cannot wait for a busy lock here", w.err)
 	case took > wakeLimit+slack:
-		d.add(backend.Problem(check, backend.Warn, "a proxy must pass the notifications of the service on",
+		d.add(backend.Problem(check, backend.Warn, "if you use a proxy, it must forward the service's notifications",
 			"the release did not wake a waiter, which got the lock only after %s", roundTime(took)))
 	default:
 		d.add(backend.Good(check, "a waiter got the lock after %s", roundTime(took)))

@@ -34,5 +34,5 @@ func checkOutage(limits backend.Limits, ttl time.Duration, granted backend.Lease
 			"the TTL is too short for an outage of %s: %s", text.Exact(wanted), found)
 	}
 	return backend.Problem(check, backend.Warn, "let the service grant longer leases, or use another one",
-		"the service grants no lease that is long enough for an outage of %s: %s", text.Exact(wanted), found)
+		"the service does not grant a lease long enough for an outage of %s: %s", text.Exact(wanted), found)
 }

@@ -30,7 +30,7 @@ func (d *doctor) try(ctx context.Context) (backend.Lease, bool) {
 	}
 	hint := ""
 	if d.isDenied(err) {
-		hint = "grant this user the rights that the documentation of this backend lists" + d.nameHint()
+		hint = "grant this user the permissions listed in the documentation for this backend" + d.nameHint()
 	}
 	if d.fail("take", hint, err) {
 		return backend.Lease{}, false
