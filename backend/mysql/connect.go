@@ -16,6 +16,7 @@ import (
 	"github.com/go-sql-driver/mysql"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/dial"
 	"github.com/dlock/dlock/internal/passwd"
 )
 
@@ -28,10 +29,10 @@ var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 10 * time.Second, Interv
 
 type connKey struct{}
 
-// dial connects, and stores the connection in the *serverConn of the context.
-func dial(ctx context.Context, network, addr string) (net.Conn, error) {
+// dialServer connects, and stores the connection in the *serverConn of the context.
+func dialServer(ctx context.Context, network, addr string) (net.Conn, error) {
 	c := ctx.Value(connKey{}).(*serverConn)
-	d := net.Dialer{KeepAliveConfig: keepAlive}
+	d := dial.Dialer{KeepAliveConfig: keepAlive}
 	var err error
 	if c.Conn, err = d.DialContext(ctx, network, addr); err != nil {
 		return nil, err
@@ -53,7 +54,7 @@ func (b *Backend) config() *mysql.Config {
 	if b.opts.Socket != "" {
 		c.Net, c.Addr = "unix", b.opts.Socket
 	}
-	c.DialFunc, c.InterpolateParams, c.MultiStatements, c.Logger = dial, true, true, &mysql.NopLogger{}
+	c.DialFunc, c.InterpolateParams, c.MultiStatements, c.Logger = dialServer, true, true, &mysql.NopLogger{}
 	return c
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/lib/pq"
 
 	"github.com/dlock/dlock/internal/boottime"
+	"github.com/dlock/dlock/internal/dial"
 )
 
 // keepAlive finds out in half a minute that a host is gone.
@@ -65,7 +66,7 @@ func (o Options) logIn(ctx context.Context, config pgconn.Config, host pq.Config
 		mode = pq.SSLModeDisable
 	}
 	try := func(config pgconn.Config, useTLS bool) (*pgconn.PgConn, error) {
-		raw, err := (&net.Dialer{KeepAliveConfig: keepAlive}).DialContext(ctx, network, address)
+		raw, err := dial.Dialer{KeepAliveConfig: keepAlive}.DialContext(ctx, network, address)
 		if err != nil {
 			return nil, err
 		}

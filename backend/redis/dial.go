@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend/internal/rediscommon"
+	"github.com/dlock/dlock/internal/dial"
 )
 
 // keepAlive finds a dead connection of a waiter within 45 seconds.
@@ -15,11 +16,13 @@ var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 30 * time.Second, Interv
 
 // dial connects to a server or a sentinel.
 func (o *Options) dial(ctx context.Context, network, addr string) (net.Conn, error) {
-	plain := &net.Dialer{Timeout: o.dialLimit(), KeepAliveConfig: keepAlive}
-	if o.TLS == nil || o.Socket != "" {
-		return plain.DialContext(ctx, network, addr)
+	ctx, cancel := context.WithTimeout(ctx, o.dialLimit())
+	defer cancel()
+	plain, err := dial.Dialer{KeepAliveConfig: keepAlive}.DialContext(ctx, network, addr)
+	if err != nil || o.TLS == nil || o.Socket != "" {
+		return plain, err
 	}
-	return (&tls.Dialer{NetDialer: plain, Config: o.tlsFor(addr)}).DialContext(ctx, network, addr)
+	return dial.StartTLS(ctx, plain, addr, o.tlsFor(addr))
 }
 
 // tlsFor returns the TLS settings for one server. Clusters and sentinels announce servers by IP address, while their

@@ -2,7 +2,6 @@ package zookeeper
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"math/rand/v2"
 	"net"
@@ -10,6 +9,8 @@ import (
 	"time"
 
 	"github.com/go-zookeeper/zk"
+
+	"github.com/dlock/dlock/internal/dial"
 )
 
 const (
@@ -17,6 +18,8 @@ const (
 	handshakeLimit = time.Second
 	// holderPause is the longest pause before a holder tries the servers again.
 	holderPause = 200 * time.Millisecond
+	// waiterPause is the same for a session without a lock.
+	waiterPause = 2 * time.Second
 	// electionTime is how long the servers may need for an election, once they miss their leader.
 	electionTime = 2 * time.Second
 )
@@ -118,16 +121,16 @@ func (h *hosts) choose() int {
 // pause returns the longest time to wait before the next round. A server limits the number of connections from one host
 // (maxClientCnxns). So holders connect before all others, which could otherwise use up that number.
 func (h *hosts) pause() time.Duration {
-	const first, last, other = 50 * time.Millisecond, time.Second, 2 * time.Second
+	const first, last = 50 * time.Millisecond, time.Second
 	round := h.tried / len(h.servers)
 	_, why := h.s.isUp()
 	switch {
 	case h.s.holds.Load():
 		return min(time.Duration(round)*holderPause, holderPause)
 	case h.s.hasWatches(): // it is in a queue, and must be back before its session expires
-		return min(other, h.s.timeout()/4)
+		return min(waiterPause, h.s.timeout()/4)
 	case isRejection(why):
-		return other
+		return waiterPause
 	case round > 0:
 		return min(first<<min(round-1, 10), last)
 	}
@@ -166,27 +169,13 @@ func (s *session) dial(_, address string, _ time.Duration) (net.Conn, error) {
 
 // connect opens a connection, with TLS if the URL asks for it.
 func (s *session) connect(address string, limit time.Time) (net.Conn, error) {
-	c, err := (&net.Dialer{Deadline: limit}).Dial("tcp", address)
+	ctx, cancel := context.WithDeadline(context.Background(), limit)
+	defer cancel()
+	c, err := dial.Dialer{}.DialContext(ctx, "tcp", address)
 	if err == nil && s.b.opts.TLS != nil {
-		if c, err = s.encrypt(c, address, limit); err != nil {
+		if c, err = dial.StartTLS(ctx, c, address, s.b.login.Load().TLS); err != nil {
 			s.b.refresh() // for the next try
 		}
 	}
 	return c, err
-}
-
-// encrypt starts TLS on a connection.
-func (s *session) encrypt(c net.Conn, address string, limit time.Time) (net.Conn, error) {
-	config := s.b.login.Load().TLS.Clone()
-	if config.ServerName == "" {
-		config.ServerName, _, _ = net.SplitHostPort(address)
-	}
-	encrypted := tls.Client(c, config)
-	ctx, cancel := context.WithDeadline(context.Background(), limit)
-	defer cancel()
-	if err := encrypted.HandshakeContext(ctx); err != nil {
-		c.Close()
-		return nil, err
-	}
-	return encrypted, nil
 }

@@ -5,7 +5,6 @@ package httpclient
 import (
 	"context"
 	"crypto/tls"
-	"net"
 	"net/http"
 	"net/http/httptrace"
 	"net/url"
@@ -15,6 +14,7 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend/contend"
+	"github.com/dlock/dlock/internal/dial"
 )
 
 // Options describe the connections to a service.
@@ -30,7 +30,7 @@ type Options struct {
 // connection. A slow connection is still completed after its request was given up, and serves the next one.
 func NewTransport(o Options) *http.Transport {
 	t := &http.Transport{
-		DialContext:            (&net.Dialer{Timeout: o.DialLimit}).DialContext,
+		DialContext:            dial.Dialer{Timeout: o.DialLimit}.DialContext,
 		TLSClientConfig:        o.TLS,
 		TLSHandshakeTimeout:    time.Minute,
 		IdleConnTimeout:        time.Minute, // before firewalls forget them
