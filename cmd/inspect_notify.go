@@ -55,6 +55,10 @@ func (a *app) notify(o *inspectOptions) error {
 	}
 	signals := runner.Subscribe()
 	signals.Await()
+	if service != nil {
+		_, finish := a.watchCleanup(service)
+		defer finish()
+	}
 	return interrupt.Run(signals, check.Run)
 }
 

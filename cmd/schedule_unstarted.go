@@ -1,10 +1,10 @@
 package cmd
 
 import (
-	"context"
 	"errors"
 
 	"github.com/dlock/dlock/backend/services"
+	"github.com/dlock/dlock/cmd/internal/job/interrupt"
 	"github.com/dlock/dlock/cmd/internal/mistakes"
 	"github.com/dlock/dlock/internal/locks"
 	"github.com/dlock/dlock/internal/shebang"
@@ -57,7 +57,9 @@ func (a *app) noteUnstarted(service *locks.Service, plan locks.Plan, cause error
 	if !ok || !plan.Periodic() {
 		return
 	}
-	if err := service.Unstarted(context.Background(), plan, start.Code, nameInDoubt); err != nil {
+	hurry, stop := interrupt.CleanupContext()
+	defer stop()
+	if err := service.Unstarted(hurry, plan, start.Code, nameInDoubt); err != nil {
 		a.ui.Advise(plan.Requests[0].Name, "this start could not be recorded for dlock inspect --check: %v", err)
 	}
 }

@@ -76,6 +76,9 @@ type Lock struct {
 
 // Acquire takes the lock, and waits for it until ctx ends. The end of ctx does not release it: the caller must call
 // [Lock.Release], also after a loss. Locks are not reentrant.
+//
+// Before it returns an error, Acquire withdraws its request. That is as patient as a release, but ends about three
+// seconds after ctx. If the service does not confirm it, the error says that the lock may be held until its TTL is over.
 func Acquire(ctx context.Context, b backend.Backend, name string, o Options) (*Lock, error) {
 	if b == nil {
 		return nil, fmt.Errorf("%w lock service: it is nil", backend.ErrInvalid)
@@ -88,13 +91,25 @@ func Acquire(ctx context.Context, b backend.Backend, name string, o Options) (*L
 	}
 	taken, err := takeInOrder(ctx, service, req)
 	if err != nil {
-		return nil, notAcquired(ctx, name, err)
+		return nil, afterCleanup(ctx, service, notAcquired(ctx, name, err))
 	}
 	l := &Lock{held: taken[0].Lock}
 	l.ctx, l.end = context.WithCancelCause(context.WithoutCancel(ctx))
 	context.AfterFunc(l.held.Context(), func() { l.end(l.cause()) })
 	_, _ = taken[0].Schedule.Claim(ctx, l.held.Grant().Last) // without a period, it only saves what dlock run --once-per needs
 	return l, nil
+}
+
+// afterCleanup returns err once the request has been withdrawn, and adds a note if that has failed.
+func afterCleanup(ctx context.Context, service *locks.Service, err error) error {
+	const overtime = 2 * time.Second // enough to reconnect to a distant server
+	hurry, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(overtime, cancel) })()
+	if left := service.AwaitCleanup(hurry); len(left) > 0 {
+		return fmt.Errorf("%w; the lock may be held by token %s for up to %v", err, left[0].Token, left[0].TTL)
+	}
+	return err
 }
 
 // notAcquired translates an error of locks.Attempt.Take.

@@ -199,13 +199,20 @@ func (a *acquisition) busy(ctx context.Context, v *view, ahead int, o obstacle) 
 // the session would leave a lock-delay.
 func (a *acquisition) Withdraw(ctx context.Context) {
 	if a.maybeHeld {
-		if v, err := a.b.read(ctx, a.keys, ""); err == nil {
-			if e := v.holder(a.req.Token); e != nil {
-				_ = a.b.newHold(v, e).release(ctx, nil)
-			}
-		}
+		_ = contend.Undo(ctx, a.releaseIfHeld)
 	}
 	if a.session != nil {
-		a.b.destroySession(ctx, a.session.id)
+		_ = contend.Undo(ctx, func(ctx context.Context) error { return a.b.tryDestroySession(ctx, a.session.id) })
 	}
+}
+
+func (a *acquisition) releaseIfHeld(ctx context.Context) error {
+	v, err := a.b.read(ctx, a.keys, "")
+	if err != nil {
+		return err
+	}
+	if e := v.holder(a.req.Token); e != nil {
+		return a.b.newHold(v, e).release(ctx, nil)
+	}
+	return nil
 }

@@ -128,8 +128,13 @@ func (b *Backend) awaitSessionEnd(ctx context.Context, id string, d time.Duratio
 
 // destroySession ends a session and deletes the keys that it has locked. If this fails, the session
 // ends after its TTL.
-func (b *Backend) destroySession(ctx context.Context, id string) {
-	if c, err := b.client(); err == nil {
-		_, _ = c.Session().Destroy(id, writing(ctx))
+func (b *Backend) destroySession(ctx context.Context, id string) { _ = b.tryDestroySession(ctx, id) }
+
+func (b *Backend) tryDestroySession(ctx context.Context, id string) error {
+	c, err := b.client()
+	if err != nil {
+		return err
 	}
+	_, err = c.Session().Destroy(id, writing(ctx))
+	return b.translate(ctx, c, err)
 }

@@ -15,9 +15,8 @@ const (
 	firstLimit    = time.Second      // minimum for the first Try, even if the deadline of ctx is earlier
 	outageLimit   = time.Minute      // give up if the service has never worked for this long
 	noWaitLimit   = time.Second      // the same with Request.NoWait
-	withdrawLimit = time.Second
-	releaseLimit  = 2 * time.Second // for one try to release
-	recently      = time.Second     // a service that answered within this time counts as working
+	releaseLimit  = 2 * time.Second  // for one try to release
+	recently      = time.Second      // a service that answered within this time counts as working
 
 	firstPause = 50 * time.Millisecond // between two tries while the service does not work; it doubles
 	lastPause  = time.Second
@@ -85,14 +84,24 @@ func (p patience) cut(limit, least time.Duration) time.Duration {
 type timedDriver struct {
 	Driver
 	limit time.Duration
+
+	mayHaveWritten bool      // not every Try was refused outright
+	downSince      time.Time // zero if the service worked at the last Try
 }
 
 // try calls Try with a limit, which is d.limit or shorter.
 func (d *timedDriver) try(ctx context.Context, limit time.Duration) (backend.Hold, error) {
-	end := time.Now().Add(limit)
+	began := time.Now()
+	end := began.Add(limit)
 	ctx, cancel := context.WithDeadline(ctx, end)
 	defer cancel()
 	hold, err := d.Try(ctx)
+	d.mayHaveWritten = d.mayHaveWritten || !backend.Unchanged(err)
+	if !backend.Retryable(err) {
+		d.downSince = time.Time{}
+	} else if d.downSince.IsZero() {
+		d.downSince = began
+	}
 	if !time.Now().Before(end) {
 		d.limit = max(d.limit, min(2*d.limit, lastTryLimit))
 	} else if !backend.Retryable(err) {

@@ -206,6 +206,12 @@ func (a *acquisition) take(ctx context.Context, s *state) (*hold, *state, error)
 func (a *acquisition) hold(ctx context.Context, s *state, e entry, term int64) (h *hold, err error) {
 	h = a.b.newHold(s, e)
 	h.ttl, h.grant.Lease = a.req.TTL, a.lease.lease()
+	if a.req.Detached && e.lease == a.lease.id && a.b.unanswered.Load() {
+		// The process that releases the lock will not know that a late request could use this lease again.
+		if _, err := h.move(ctx, e, a.lease.ttl); err != nil {
+			return nil, err
+		}
+	}
 	late := a.lease.sent.Add(a.lease.ttl / 2) // Wait should have renewed the lease before
 	if e.lease != a.lease.id || a.lease.term != term || boottime.Now() > late || a.req.TTL > a.lease.ttl {
 		h.grant.Lease, err = h.Renew(ctx)
@@ -225,13 +231,20 @@ func (a *acquisition) hold(ctx context.Context, s *state, e entry, term int64) (
 // Withdraw leaves the queue, and releases the lock if a request without an answer has taken it.
 func (a *acquisition) Withdraw(ctx context.Context) {
 	if a.lease != nil {
-		a.b.revoke(ctx, a.lease.id)
+		_ = contend.Undo(ctx, func(ctx context.Context) error { return a.b.tryRevoke(ctx, a.lease.id) })
 	}
+	if a.maybeHeld {
+		_ = contend.Undo(ctx, a.undoTake)
+	}
+}
+
+// undoTake removes what has not ended with the lease of this request.
+func (a *acquisition) undoTake(ctx context.Context) (err error) {
 	switch {
-	case !a.maybeHeld:
-	case a.req.Detached: // Renew may have moved the lock to another lease
-		_, _ = a.b.Revoke(ctx, a.req.Name, a.req.Token, true)
+	case a.req.Detached: // the lock may have moved to another lease
+		_, err = a.b.Revoke(ctx, a.req.Name, a.req.Token, true)
 	case a.lease != nil: // the run has not begun
-		_, _ = a.b.txn(ctx, txn{Success: []object{remove(one(a.keys.runs + entryID(a.lease.id)))}})
+		_, err = a.b.txn(ctx, txn{Success: []object{remove(one(a.keys.runs + entryID(a.lease.id)))}})
 	}
+	return err
 }

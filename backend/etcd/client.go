@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/dial"
 	"github.com/dlock/dlock/internal/httpclient"
 	"github.com/dlock/dlock/internal/limited"
 )
@@ -55,7 +56,7 @@ type dialer struct {
 func (d *dialer) dial(ctx context.Context, network, address string) (net.Conn, error) {
 	const mostDoublings = 4
 	began := time.Now()
-	c, err := (&net.Dialer{Timeout: dialLimit << min(d.timeouts.Load()/d.servers, mostDoublings)}).DialContext(ctx, network, address)
+	c, err := (dial.Dialer{Timeout: dialLimit << min(d.timeouts.Load()/d.servers, mostDoublings)}).DialContext(ctx, network, address)
 	if slow := time.Since(began) >= dialLimit; slow && err != nil {
 		d.timeouts.Add(1)
 	} else if !slow && err == nil {
@@ -156,6 +157,9 @@ func (b *Backend) sendAs(ctx context.Context, c *client, r request) error {
 		overdue.Stop()
 		if err == nil || !backend.Retryable(err) {
 			return err
+		}
+		if r.path != watchPath && !backend.Unchanged(err) && !errors.Is(ctx.Err(), context.Canceled) {
+			b.unanswered.Store(true)
 		}
 		b.server.CompareAndSwap(n, n+1)
 		if left <= 1 || ctx.Err() != nil || r.once && !backend.Unchanged(err) {

@@ -82,6 +82,8 @@ type Backend struct {
 	raised   sync.Once // warns about a TTL that etcd has raised
 	calls    pending.Calls
 	watches  watches.Limit
+
+	unanswered atomic.Bool // a request has failed, and may still arrive
 }
 
 var (

@@ -94,15 +94,21 @@ func (b *Backend) timeToLive(ctx context.Context, id int64) (lease, error) {
 }
 
 // revoke ends a lease and deletes its keys. If this fails, the lease ends after its TTL.
-func (b *Backend) revoke(ctx context.Context, id int64) {
-	_ = b.call(ctx, "lease/revoke", object{"ID": id}, &struct{}{}, false)
+func (b *Backend) revoke(ctx context.Context, id int64) { _ = b.tryRevoke(ctx, id) }
+
+func (b *Backend) tryRevoke(ctx context.Context, id int64) error {
+	if err := b.call(ctx, "lease/revoke", object{"ID": id}, &struct{}{}, false); !errors.Is(err, errLease) {
+		return err
+	}
+	return nil
 }
 
 // discard ends a lease without keys, but does not wait for that. The write would delay the next holder and the end of this
-// process. If the process ends first, the lease expires, as that of etcdctl lock does. Long leases would pile up.
+// process. If the process ends first, the lease expires, as that of etcdctl lock does. Long leases would pile up, and a
+// request that arrives late could take the lock again with its lease, so discard does wait in these cases.
 func (b *Backend) discard(ctx context.Context, id int64, ttl time.Duration) {
 	const delay, long = 100 * time.Millisecond, 10 * time.Minute
-	if ttl > long {
+	if ttl > long || b.unanswered.Load() {
 		b.revoke(ctx, id)
 		return
 	}

@@ -62,7 +62,9 @@ func (c *acquisition) Try(ctx context.Context) (backend.Hold, error) {
 	known, length := c.known, time.Duration(0)
 	c.known = nil
 	var reserved *state
+	loaded := false // nothing is written before that
 	stored, err := c.b.change(ctx, c.req.Name, known, func(s *state) (err error) {
+		loaded = true
 		c.look(s.lease)
 		c.fence = max(c.fence, s.Fence)
 		s.RaiseFence(c.fence)
@@ -87,7 +89,7 @@ func (c *acquisition) Try(ctx context.Context) (backend.Hold, error) {
 	})
 	if err != nil {
 		_, busy := errors.AsType[*backend.BusyError](err)
-		c.failed = c.failed || !busy && !backend.Unchanged(err)
+		c.failed = c.failed || (loaded && !busy && !backend.Unchanged(err))
 		if busy && known != nil { // another waiter was quicker
 			c.crowd = min(max(2*c.crowd, firstPause), longestPause)
 		}
@@ -178,10 +180,15 @@ func (c *acquisition) Withdraw(ctx context.Context) {
 	if !c.failed {
 		return
 	}
-	_, _ = c.b.change(ctx, c.req.Name, nil, func(s *state) error {
+	_ = contend.Undo(ctx, c.undo)
+}
+
+func (c *acquisition) undo(ctx context.Context) error {
+	_, err := c.b.change(ctx, c.req.Name, nil, func(s *state) error {
 		if s.release(c.req.Token, 0, nil) != nil {
 			s.Fence++ // changes the Lease, so that a delayed request cannot succeed any more
 		}
 		return nil
 	})
+	return err
 }

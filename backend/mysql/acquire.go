@@ -35,6 +35,7 @@ type acquisition struct {
 	locksRow bool  // a connection is reserved for a transaction that keeps the lock
 
 	maybeTaken bool       // a Try that failed may have taken the lock
+	unanswered bool       // or may still take it
 	abandoned  []*session // closed connections whose last statement may still run
 }
 
@@ -47,7 +48,12 @@ func (b *Backend) acquire(ctx context.Context, req backend.Request) (backend.Hol
 	if err := b.Limits().Check(req); err != nil {
 		return nil, err
 	}
-	return contend.Acquire(ctx, req, &acquisition{b: b, req: req, lock: b.lockID(req.Name)})
+	a := &acquisition{b: b, req: req, lock: b.lockID(req.Name)}
+	hold, err := contend.Acquire(ctx, req, a)
+	if err == nil && a.unanswered {
+		a.stopLateTakes(ctx)
+	}
+	return hold, err
 }
 
 // chooseTransaction decides whether an open transaction will keep the lock. Shared holders and slots always use leases, since
@@ -134,6 +140,7 @@ func (a *acquisition) tryOnce(ctx context.Context) (backend.Hold, error) {
 	}
 	if _, busy := errors.AsType[*backend.BusyError](err); err != nil && !busy {
 		a.maybeTaken = true
+		a.unanswered = a.unanswered || errors.Is(err, backend.ErrNoAnswer)
 	}
 	return hold, err
 }

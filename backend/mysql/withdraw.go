@@ -6,7 +6,6 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/contend"
-	"github.com/dlock/dlock/internal/backoff"
 )
 
 // abandon closes the connection, and remembers it if its last statement may still run.
@@ -31,21 +30,22 @@ func (a *acquisition) Withdraw(ctx context.Context) {
 	if !a.maybeTaken && len(a.abandoned) == 0 {
 		return
 	}
-	pauses := backoff.New(10*time.Millisecond, time.Second)
-	for {
-		err := a.b.with(ctx, func(ctx context.Context, s *session) error { return a.undo(ctx, s) })
-		if err == nil || !backend.Retryable(err) || contend.Sleep(ctx, pauses.Next()) != nil {
-			return
-		}
-	}
+	// First close the abandoned connections on the server, so that none of them takes the lock later. Each step has its own
+	// time limit, because a distant server needs many round trips for both.
+	_ = contend.Undo(ctx, func(ctx context.Context) error { return a.b.with(ctx, a.killAbandoned) })
+	_ = contend.Undo(ctx, func(ctx context.Context) error { return a.b.with(ctx, a.undo) })
 }
 
-// undo releases the lock if an earlier Try took it. First it closes the abandoned connections on
-// the server, so that none of them takes the lock later.
+// stopLateTakes keeps an unanswered Try from taking the lock again after its release. It must not delay the first renewal,
+// and need not insist, since the server closes a silent connection after idleLimit.
+func (a *acquisition) stopLateTakes(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, backend.Pace(min(a.req.TTL, idleLimit)))
+	defer cancel()
+	_ = a.b.with(ctx, a.killAbandoned)
+}
+
+// undo releases the lock if an earlier Try took it.
 func (a *acquisition) undo(ctx context.Context, s *session) error {
-	if err := a.killAbandoned(ctx, s); err != nil {
-		return err
-	}
 	st, err := s.load(ctx, a.lock)
 	if err != nil || st.find(a.req.Token) == nil {
 		return err

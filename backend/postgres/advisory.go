@@ -62,7 +62,7 @@ func (b *Backend) acquireBoth(ctx context.Context, req backend.Request) (backend
 	}
 	advisory, err := b.addAdvisory(ctx, req, lock)
 	if err != nil {
-		_ = lock.Release(ctx, nil) // otherwise it ends with its lease
+		held.UndoAll([]*held.Lock{lock})
 		return nil, err
 	}
 	both := &advisoryHold{Hold: h, grant: lock.Grant(), advisory: advisory, lost: make(chan error, 1)}

@@ -194,9 +194,10 @@ func (c *acquisition) Withdraw(ctx context.Context) {
 	if !c.stored {
 		return
 	}
-	wasOutside := c.leaveOverflow(ctx)
+	wasOutside := false
 	var first *snapshot
-	for {
+	_ = contend.Undo(ctx, func(ctx context.Context) error {
+		wasOutside = wasOutside || c.leaveOverflow(ctx)
 		_, err := c.engine.change(ctx, c.req.Name, shortPause, nil, func(r *Record, s *snapshot) error {
 			first = cmp.Or(first, s)
 			if c.outside != nil {
@@ -211,9 +212,6 @@ func (c *acquisition) Withdraw(ctx context.Context) {
 			}
 			return nil
 		})
-		if err == nil || ctx.Err() != nil || !backend.Retryable(err) {
-			return
-		}
-		_ = contend.Sleep(ctx, 10*time.Millisecond)
-	}
+		return err
+	})
 }

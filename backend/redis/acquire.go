@@ -163,7 +163,10 @@ func (a *acquisition) Withdraw(ctx context.Context) {
 	if !a.unanswered && a.stay == 0 && a.seen == "" || !a.b.connected.Load() {
 		return // there is nothing to undo
 	}
-	_, _ = a.b.eval(ctx, withdrawScript, a.keys, withBlock(a.unanswered, a.req.Token)...)
+	_ = contend.Undo(ctx, func(ctx context.Context) error {
+		_, err := a.b.eval(ctx, withdrawScript, a.keys, withBlock(a.unanswered, a.req.Token)...)
+		return err
+	})
 }
 
 // withBlock adds the time for which the server must refuse a finished token. This is only necessary if an earlier

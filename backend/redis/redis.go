@@ -96,6 +96,8 @@ func (b *Backend) Attach(ctx context.Context, name, token string, ttl time.Durat
 	return &hold{
 		b: b, name: name, host: record.owner.Host, start: min(record.fence, r.fence(1)), keys: k, ttl: ttl,
 		grant: backend.Grant{Token: token, Fence: record.fence},
+
+		unanswered: true, // only the process that took the lock could rule it out
 	}, nil
 }
 

@@ -264,15 +264,39 @@ func (c *acquisition) Withdraw(ctx context.Context) {
 			c.uncertain = append(c.uncertain, s)
 		}
 	}
-	left := send(c.b, c.uncertain, limitOf(c.claim.TTL), c.release(finished, c.fence, c.undo))
-	timeout := time.After(lateLimit)
-	for range c.uncertain {
+	release := c.release(finished, c.fence, c.undo)
+	answers := send(c.b, c.uncertain, c.claim.TTL, func(sending context.Context, s *server) (struct{}, error) {
+		return struct{}{}, contend.Undo(sending, func(try context.Context) error {
+			if _, err := release(try, s); ctx.Err() == nil {
+				return err
+			}
+			return nil // Withdraw has returned
+		})
+	})
+	var timeout <-chan time.Time
+	for open := slices.Clone(c.uncertain); len(open) > 0; {
+		if timeout == nil && !c.b.canBlock(open) {
+			timeout = time.After(lateLimit)
+		}
 		select {
-		case <-left:
+		case a := <-answers:
+			open = slices.DeleteFunc(open, func(s *server) bool { return s == a.server })
 		case <-timeout:
 			return
 		case <-ctx.Done():
 			return
 		}
 	}
+}
+
+// canBlock reports whether takes on these servers could keep others from a majority. A server that has never answered has
+// received none.
+func (b *Backend) canBlock(servers []*server) bool {
+	reached := 0
+	for _, s := range servers {
+		if s.Connected() {
+			reached++
+		}
+	}
+	return reached >= b.veto()
 }

@@ -3,6 +3,7 @@ package tair
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -153,10 +154,17 @@ func (c *acquisition) Wait(ctx context.Context) error {
 // taken until the lease ends.
 func (c *acquisition) Withdraw(ctx context.Context) {
 	if c.taken {
-		_ = c.b.finish(ctx, c.keys, c.req.Token, nil)
-		_ = c.b.replace(ctx, c.keys, c.req.Token, 0)
+		_ = contend.Undo(ctx, func(ctx context.Context) error {
+			if err := c.b.finish(ctx, c.keys, c.req.Token, nil); errors.Is(err, backend.ErrNoAnswer) {
+				return err
+			}
+			return c.b.replace(ctx, c.keys, c.req.Token, 0)
+		})
 	}
 	if c.witness.number > 0 {
-		_, _ = c.b.do(ctx, []any{"DEL", c.witness.key})
+		_ = contend.Undo(ctx, func(ctx context.Context) error {
+			_, err := c.b.do(ctx, []any{"DEL", c.witness.key})
+			return err
+		})
 	}
 }

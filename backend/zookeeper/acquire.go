@@ -76,8 +76,8 @@ func (a *acquisition) Withdraw(ctx context.Context) {
 	}
 	var err error
 	if a.waiter.timeout > 0 { // otherwise no server has ever answered
-		go a.waiter.s.skipPause(ctx) // after a lost connection, the pause would outlast ctx
-		err = contend.Release(ctx, func(ctx context.Context) error { return a.b.ended(storedEntry{}, a.waiter.leave(ctx)) })
+		go a.waiter.s.skipPause(ctx) // after a lost connection, the pause may outlast ctx
+		err = contend.Undo(ctx, func(ctx context.Context) error { return a.b.ended(storedEntry{}, a.waiter.leave(ctx)) })
 	}
 	a.waiter.leaveAfter(err, a.waiter.use, a.req.Token)
 }

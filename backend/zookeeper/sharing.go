@@ -76,6 +76,7 @@ func (b *Backend) markHolder(s *session, u *use) {
 	defer b.mu.Unlock()
 	u.holds = true
 	s.holds.Store(true)
+	s.moved.Store(false) // a move during the wait must not cost the holder its own
 }
 
 // leave ends a part that has no nodes left. The last one ends the session. A second call does nothing.

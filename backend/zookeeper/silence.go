@@ -10,8 +10,8 @@ import (
 	"github.com/dlock/dlock/backend/contend"
 )
 
-// The client library leaves a silent server after two thirds of the session timeout, which is too late for a holder. A shorter
-// limit would cut off every request to a slow ensemble, since a session has only one connection. So a holder whose answer is
+// The client library leaves a silent server after two thirds of the session timeout, which is too late for a job. A shorter
+// limit would cut off every request to a slow ensemble, since a session has only one connection. So a session whose answer is
 // overdue probes all servers, and leaves only for one that answers first.
 
 // expectAnswer starts the time for the next answer anew. The caller holds w.mu.
@@ -21,13 +21,17 @@ func (w *wire) expectAnswer() {
 		w.stopProbes = nil
 	}
 	pending := w.greeted && !w.closed && len(w.sent) > 0
-	if !pending || !w.s.holds.Load() {
+	if !pending {
 		return
 	}
+	due, pause := waiterPause, waiterPause // a crowd of waiters must not use up the connections that a holder needs
+	if w.s.holds.Load() {
+		due, pause = backend.Lease{TTL: w.s.timeout()}.RetryEvery(), holderPause
+	}
 	ctx, cancel := context.WithCancel(context.Background())
-	overdue := time.AfterFunc(backend.Lease{TTL: w.s.timeout()}.RetryEvery(), func() {
+	overdue := time.AfterFunc(due, func() {
 		for _, address := range w.s.b.opts.Addrs { // also the present one, which may be a load balancer
-			go w.leaveFor(ctx, address)
+			go w.leaveFor(ctx, address, pause)
 		}
 	})
 	w.stopProbes = func() {
@@ -41,9 +45,9 @@ func (w *wire) expectAnswer() {
 //
 // A session moves only once between two renewals. If that does not help, the servers are slow at writing, and a further move
 // would cut off the next request too.
-func (w *wire) leaveFor(ctx context.Context, address string) {
+func (w *wire) leaveFor(ctx context.Context, address string, pause time.Duration) {
 	for !w.s.moved.Load() && !w.s.probe(address) {
-		if contend.Sleep(ctx, holderPause) != nil {
+		if contend.Sleep(ctx, pause) != nil {
 			return
 		}
 	}

@@ -29,7 +29,7 @@ type wire struct {
 	watching chan struct{} // closed when the library has set its watches again, or nil if there is nothing to wait for
 	closed   bool
 
-	stopProbes func()      // nil unless a holder waits for an answer, see expectAnswer
+	stopProbes func()      // nil unless a request waits for an answer, see expectAnswer
 	nextPing   *time.Timer // nil until the first request after the greeting
 }
 

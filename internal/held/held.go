@@ -13,6 +13,7 @@ import (
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/internal/boottime"
+	"github.com/dlock/dlock/internal/cleanup"
 	"github.com/dlock/dlock/internal/patience"
 	"github.com/dlock/dlock/renew"
 )
@@ -53,6 +54,7 @@ type Lock struct {
 	grant   backend.Grant
 	taken   boottime.Instant
 	limit   time.Duration // see FinishLimit
+	cleanup cleanup.Scope
 	keeper  *renew.Keeper
 	ctx     context.Context
 	end     context.CancelCauseFunc
@@ -69,10 +71,14 @@ type Lock struct {
 // Keep starts to keep a lock that was just granted. If its lease is already old, Keep renews it first. ctx can cancel
 // only that request. The error is an *EarlyLossError, and the lock is then released.
 func Keep(ctx context.Context, hold backend.Hold, o Options) (*Lock, error) {
-	l := &Lock{hold: hold, grant: hold.Grant(), taken: boottime.Now(), watched: make(chan struct{})}
+	l := &Lock{hold: hold, grant: hold.Grant(), taken: boottime.Now(), cleanup: cleanup.From(ctx), watched: make(chan struct{})}
+	l.limit = o.finishLimit(l.grant.Lease)
 	lease, err := fresh(ctx, hold, o.Outage)
 	if err != nil {
-		_ = limited(context.Background(), lostLimit, func(ctx context.Context) error { return hold.Release(ctx, nil) })
+		limit := withinLease(l.limit, l.grant.Lease)
+		l.undo(func(hurry context.Context) error {
+			return limited(hurry, max(limit, lostLimit), func(ctx context.Context) error { return hold.Release(ctx, nil) })
+		})
 		return nil, &EarlyLossError{err}
 	}
 	l.limit = o.finishLimit(lease)

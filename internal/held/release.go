@@ -58,12 +58,17 @@ func (l *Lock) finish(ctx context.Context, request func(context.Context) error) 
 	if lost := l.Stop(); lost != nil && !errors.Is(lost, backend.ErrRevoked) {
 		limit = lostLimit
 	}
-	if lease := l.Lease(); lease.Ends() {
-		limit = min(limit, lease.Deadline().Sub(boottime.Now())+lease.Extra)
-	}
-	err := limited(ctx, limit, request)
+	err := limited(ctx, withinLease(limit, l.Lease()), request)
 	l.released = err == nil
 	return err
+}
+
+// withinLease shortens the time for a release to the time for which the service may keep the lock.
+func withinLease(limit time.Duration, lease backend.Lease) time.Duration {
+	if !lease.Ends() {
+		return limit
+	}
+	return min(limit, lease.Deadline().Sub(boottime.Now())+lease.Extra)
 }
 
 // limited sends a last request. It cancels the request after limit, or leastLimit after the end of hurry.
@@ -80,16 +85,21 @@ func Undo(hold backend.Hold) error {
 	return limited(context.Background(), patience.Limit(patience.Finishing(0)), func(ctx context.Context) error { return hold.Release(ctx, nil) })
 }
 
-// UndoAll releases locks under which no work was done, all at the same time. It skips nil. A lock that cannot be
-// released ends with its lease.
+// UndoAll releases locks under which no work was done, all at the same time. It skips nil. A slow release continues in
+// the cleanup.Scope that Keep found in its context.
 func UndoAll(locks []*Lock) {
-	ctx, cancel := context.WithTimeout(context.Background(), lostLimit)
-	defer cancel()
 	var all sync.WaitGroup
 	for _, l := range locks {
 		if l != nil {
-			all.Go(func() { _ = l.Release(ctx, nil) })
+			all.Go(func() { l.undo(func(ctx context.Context) error { return l.Release(ctx, nil) }) })
 		}
 	}
 	all.Wait()
+}
+
+func (l *Lock) undo(release func(context.Context) error) {
+	l.cleanup.Run(context.Background(), l.limit, func(ctx context.Context) bool {
+		err := release(ctx)
+		return err == nil || errors.Is(err, backend.ErrLost) || l.Loss() != nil
+	})
 }

@@ -32,6 +32,7 @@ func (s *Service) AlarmStore(words ...string) AlarmStore {
 
 // Lock waits for the turn of this check. After alarmWait, it succeeds without the lock.
 func (a AlarmStore) Lock(ctx context.Context) (unlock func(), err error) {
+	ctx = a.service.withCleanup(ctx)
 	limits := a.service.Limits()
 	req := backend.Request{
 		Name: a.name, Mode: backend.Mode{Kind: backend.Exclusive}, TTL: DefaultTTL,

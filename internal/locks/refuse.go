@@ -43,7 +43,9 @@ func busyOf(cause error) *backend.BusyError {
 
 // Unstarted is schedule.Job.Unstarted for the periodic job of a plan.
 func (s *Service) Unstarted(ctx context.Context, p Plan, exitCode int, nameInDoubt bool) error {
-	job, err := schedule.Ask(s.b, p.Requests[0], p.Command, p.Schedule)
+	req := p.Requests[0]
+	req.Outage = s.Limits().Outage
+	job, err := schedule.Ask(s.b, req, p.Command, p.Schedule)
 	if err != nil {
 		return err
 	}

@@ -31,6 +31,7 @@ const (
 type tries struct {
 	during time.Duration // how long to go on while the service refuses or fails
 	first  time.Duration // the limit of the first try. It doubles whenever a try has used it up
+	long   bool          // the request may be slow without any fault, so RequestLimit is left for its second try
 }
 
 // outlasting returns the tries of a request for one lock that outlasts this outage.
@@ -46,7 +47,8 @@ func (s *Service) forToken() tries { return s.outlasting(patience.Finishing(s.Li
 func (s *Service) forReading(names ...string) tries {
 	p := s.outlasting(patience.Reading)
 	if len(names) != 1 {
-		p.first = RequestLimit
+		p.first += acquire.AnswerLimit
+		p.long = true
 	}
 	return p
 }
@@ -55,24 +57,32 @@ func (s *Service) forReading(names ...string) tries {
 // may only be slow, and gets RequestLimit.
 func (s *Service) retry(ctx context.Context, p tries, try func(context.Context) error) error {
 	const worthALine = 2 * time.Second
-	ctx, cancel := context.WithTimeout(ctx, max(RequestLimit, patience.Limit(p.during), p.first))
+	total, longest := max(RequestLimit, p.first), max(longestTry, p.first)
+	if p.long {
+		total, longest = p.first+RequestLimit, RequestLimit
+	}
+	ctx, cancel := context.WithTimeout(ctx, max(total, patience.Limit(p.during)))
 	defer cancel()
 	began, told := time.Now(), s.OnRetry == nil
 	var failures backend.Failures
 	pauses := backoff.New(firstPause, lastPause)
 	for limit := p.first; ; {
-		limit = contend.BeforeLastTry(ctx, min(limit, max(longestTry, p.first)))
+		limit = contend.BeforeLastTry(ctx, min(limit, longest))
 		brief, cancel := context.WithTimeout(ctx, limit)
 		err := await(brief, overtime, try)
-		slow := brief.Err() != nil
+		end, _ := brief.Deadline()
+		slow := !time.Now().Before(end) // a socket's deadline can fire before the context's
 		cancel()
 		if !backend.Retryable(err) && !(slow && errors.Is(err, context.DeadlineExceeded)) {
 			return err
 		}
 		err = failures.Add(err)
-		if slow {
+		switch {
+		case slow && p.long:
+			limit = longest
+		case slow:
 			limit *= 2
-		} else if time.Since(began) >= p.during {
+		case time.Since(began) >= p.during:
 			return err
 		}
 		if contend.Sleep(ctx, pauses.Next()) != nil {

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/cleanup"
+	"github.com/dlock/dlock/internal/patience"
 )
 
 // closeLimit is how long a lock service may delay the exit.
@@ -15,7 +17,8 @@ const closeLimit = 3 * time.Second
 
 // Service is a lock service, with the rules above it. Several goroutines may use it at once.
 type Service struct {
-	b backend.Backend
+	b        backend.Backend
+	cleanups cleanup.Group
 
 	// Outage may be set before the first request. Taking, keeping and releasing locks then outlast an outage this long.
 	Outage time.Duration
@@ -35,6 +38,15 @@ func (s *Service) Limits() backend.Limits {
 	limits.Outage = cmp.Or(s.Outage, limits.Outage)
 	return limits
 }
+
+// withCleanup returns the context for taking locks. Giving them back then has the patience of a release.
+func (s *Service) withCleanup(ctx context.Context) context.Context {
+	return cleanup.With(ctx, cleanup.Scope{Group: &s.cleanups, Outage: patience.Finishing(s.Limits().Outage)})
+}
+
+// AwaitCleanup waits for the withdrawals and the calls of Undo that continue in the background, and cancels them when
+// ctx ends. It returns the requests that may still hold their locks.
+func (s *Service) AwaitCleanup(ctx context.Context) []backend.Request { return s.cleanups.Wait(ctx) }
 
 // Close closes the connections, which may be stuck in a request that was abandoned.
 func (s *Service) Close() {

@@ -12,7 +12,9 @@ import (
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/internal/boottime"
+	"github.com/dlock/dlock/internal/cleanup"
 	"github.com/dlock/dlock/internal/locks/schedule"
+	"github.com/dlock/dlock/internal/patience"
 	"github.com/dlock/dlock/internal/proc"
 )
 
@@ -63,7 +65,7 @@ func beginStep(ctx context.Context, step *schedule.Step, say Step, borrow func()
 		}
 		hold, err := borrow()
 		if err != nil {
-			endStep(context.WithoutCancel(ctx), step)
+			endStep(ctx, step)
 			return nil, err
 		}
 		if again && backend.Retryable(unlisted) {
@@ -78,9 +80,8 @@ func beginStep(ctx context.Context, step *schedule.Step, say Step, borrow func()
 
 // endStep removes a step that has not started. If that fails, a release only takes longer.
 func endStep(ctx context.Context, step *schedule.Step) {
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
-	defer cancel()
-	_ = await(ctx, 0, step.End)
+	scope := cleanup.From(ctx)
+	scope.Run(ctx, patience.Limit(scope.Outage), func(ctx context.Context) bool { return await(ctx, 0, step.End) == nil })
 }
 
 // Renew extends the lease, unless the steps were asked to stop.

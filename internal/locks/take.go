@@ -37,7 +37,7 @@ type Attempt struct {
 	jobs     []*schedule.Job // of each request
 	waiting  *acquire.Attempt
 	sequence *schedule.Sequence // of the first request
-	watched  bool // the run has spent time outside the queue, so the holders that refused it may have crashed since
+	watched  bool               // the run has spent time outside the queue, so the holders that refused it may have crashed since
 
 	// After either of these, the run takes over no token from its file. It would join another script between two steps.
 	rival  bool // another script works with that token
@@ -77,6 +77,7 @@ func (a *Attempt) looking() tries {
 // that member. If the plan allows it, Take uses a lock that is taken already. Otherwise it acquires all locks or none. The error
 // is an *acquire.LockError, a *SkipError, ErrNoMinHold, or the cause for which ctx was cancelled. Take may be called again.
 func (a *Attempt) Take(ctx context.Context) ([]Lock, error) {
+	ctx = a.service.withCleanup(ctx)
 	if err := a.sequence.Look(ctx); err != nil {
 		return nil, a.failed(err)
 	}
@@ -190,7 +191,7 @@ func (a *Attempt) noteUse(ctx context.Context, name string) {
 	_ = await(ctx, 0, func(ctx context.Context) error { return schedule.NoteUse(ctx, a.service.b, name) })
 }
 
-// Undo releases locks under which no work was done.
+// Undo releases locks under which no work was done. See Service.AwaitCleanup.
 func Undo(locks []Lock) {
 	var all []*held.Lock
 	for _, l := range locks {
@@ -201,17 +202,17 @@ func Undo(locks []Lock) {
 
 // HandOver ends the renewals of a lock of dlock acquire, and lets deliver pass its token on. A lock that was lost before
 // gives a *held.EarlyLossError. After an error, HandOver releases a lock that it owns, and calls kept if that fails too.
-func (l Lock) HandOver(deliver func(backend.Grant) error, kept func(why error)) (err error) {
+func (l Lock) HandOver(hurry context.Context, deliver func(backend.Grant) error, kept func(why error)) (err error) {
 	if lost := l.Stop(); lost != nil {
 		err = &held.EarlyLossError{Err: lost}
 	} else if err = deliver(l.Grant()); err == nil {
 		return nil
 	}
-	l.Sequence.Undo(context.Background())
+	l.Sequence.Undo(hurry)
 	if !l.Owned {
 		return err
 	}
-	if failed := l.Release(context.Background(), nil); failed != nil && !errors.Is(failed, backend.ErrLost) {
+	if failed := l.Release(hurry, nil); failed != nil && !errors.Is(failed, backend.ErrLost) {
 		kept(failed)
 	}
 	return err

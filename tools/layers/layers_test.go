@@ -32,7 +32,7 @@ var layers = [][]string{
 	{"backend/services"},
 	{"backend/*"}, // one package for each service
 	{"backend/internal", "backend/record", "backend/queue", "internal/httpclient"},
-	{"runner", "renew", "internal/held", "internal/patience", "backend/contend"},
+	{"runner", "renew", "internal/held", "internal/patience", "internal/cleanup", "backend/contend"},
 	{"backend"},
 	{"internal"},
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/contend"
+	"github.com/dlock/dlock/internal/cleanup"
 	"github.com/dlock/dlock/internal/held"
 )
 
@@ -36,6 +37,7 @@ type firstWait struct {
 
 // take acquires the lock and starts to keep it. If it returns a lock with an error, the caller must release it.
 func (w *waiter) take(ctx context.Context, req backend.Request) (*held.Lock, error) {
+	ctx = cleanup.For(ctx, req)
 	hold, err := w.acquire(ctx, req)
 	if err != nil && !cancelled(ctx) {
 		err = w.explain(ctx, err)

@@ -72,4 +72,11 @@ func (s Shutdown) Context() (context.Context, context.CancelFunc) {
 	return ctx, func() { cancel(nil) }
 }
 
+// CleanupContext is Shutdown.Context for cleaning up where no job has run. It counts the signals from now on.
+func CleanupContext() (context.Context, context.CancelFunc) {
+	s := WatchShutdown()
+	s.JobEnded()
+	return s.Context()
+}
+
 var errShutdown = errors.New("the lock service has not answered, and dlock was asked to end")
