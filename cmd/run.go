@@ -11,6 +11,7 @@ import (
 	"github.com/dlock/dlock/cmd/internal/job/session"
 	"github.com/dlock/dlock/cmd/internal/mistakes"
 	"github.com/dlock/dlock/cmd/internal/show/status"
+	"github.com/dlock/dlock/cmd/internal/show/terminal"
 	"github.com/dlock/dlock/internal/locks"
 	"github.com/dlock/dlock/runner"
 )
@@ -106,6 +107,7 @@ func (a *app) run(o *runOptions, summary *runSummary) error {
 	if err != nil {
 		return err
 	}
+	plan.Schedule.ByHand = o.oncePer.cron != "" && (a.ui.Terminal || terminal.IsTerminal(a.stdin))
 	plan.Step = withStepWarnings(plan.Step, a.ui, o.name)
 	var detached bool // the run is a step under a lock without --pid
 	out, err := j.do(service, t, work{plan: plan, command: command, acquired: func(taken []locks.Lock) error {

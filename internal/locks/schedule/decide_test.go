@@ -13,7 +13,7 @@ func TestDecide(t *testing.T) {
 	const h = time.Hour
 	at := time.Date(2027, 1, 4, 0, 0, 0, 0, time.UTC).Add
 	daily, plain, hourly := Options{Period: calendar("day", time.UTC)}, Options{Period: Every(day)}, Options{Period: Every(h)}
-	retry, berlin := Options{Every(day), true}, Options{Period: calendar("day", zone(t, "Europe/Berlin"))}
+	retry, berlin := Options{Period: Every(day), RetryFailed: true}, Options{Period: calendar("day", zone(t, "Europe/Berlin"))}
 	for _, c := range []struct {
 		name     string
 		want     string // r: runs, s: is skipped

@@ -96,7 +96,7 @@ func TestHealthIsApartFromOtherRuns(t *testing.T) {
 
 func TestRunningIsNotCrashed(t *testing.T) {
 	s := &service{}
-	s.mustRun(t, attempt{Options: Options{Every(day), true}, asked: monday, crashes: true})
+	s.mustRun(t, attempt{Options: Options{Period: Every(day), RetryFailed: true}, asked: monday, crashes: true})
 	now := monday.Add(time.Hour)
 	if job := s.jobsAt(t, now, backend.Holder{Token: "1"})[0]; !job.Running || job.Failed() || job.In <= 0 {
 		t.Errorf("while it holds the lock: %+v", job)
@@ -156,7 +156,7 @@ func TestRefusalsWarnOncePerPeriod(t *testing.T) {
 }
 
 func TestRefusalWithRetryFailed(t *testing.T) {
-	a := attempt{Options: Options{calendar("day", time.UTC), true}, asked: monday}
+	a := attempt{Options: Options{Period: calendar("day", time.UTC), RetryFailed: true}, asked: monday}
 	for _, c := range []struct {
 		exit             int
 		running, started bool
@@ -184,7 +184,7 @@ func TestFullRecord(t *testing.T) {
 	s, most := &service{host: strings.Repeat("é", 20) + ".example.org"}, 0
 	for jobs := 1; ; jobs++ {
 		for i := range 4 * jobs {
-			a := attempt{Options: Options{Aligned(time.Duration(i%jobs+1) * time.Minute), true}, command: fmt.Sprint(i % jobs), exit: i / jobs % 2}
+			a := attempt{Options: Options{Period: Aligned(time.Duration(i%jobs+1) * time.Minute), RetryFailed: true}, command: fmt.Sprint(i % jobs), exit: i / jobs % 2}
 			a.asked = monday.Add(time.Duration(s.tokens) * time.Hour)
 			if ran, err := s.run(t.Context(), a); !ran {
 				if jobs <= 10 || most < notesSize-100 {

@@ -18,6 +18,7 @@ import (
 type Options struct {
 	Period      Period
 	RetryFailed bool // only a success uses up the period
+	ByHand      bool // with --cron: a person has started it, whose shell may have any time zone
 }
 
 // Job is one run of a command that may be periodic. Call its methods while the lock is held, except Refuse,
@@ -32,7 +33,7 @@ type Job struct {
 	claimed bool // the service may have stored this start
 
 	conflict Conflict
-	log      Log
+	log      storedLog
 }
 
 // Ask notes the time at which a run asks for its lock, which decides its period. It sends no request.
@@ -59,6 +60,7 @@ func (o Options) request(req backend.Request, command []string, now time.Time) r
 	s.From, s.To = o.Period.window(s.Asked)
 	if c := o.Period.cron; c != nil {
 		s.Cron, s.Late = c.text, c.late
+		s.ByHand = o.ByHand
 	}
 	return request{start: s, gap: o.Period.ShortestGap(), retryFailed: o.RetryFailed}
 }
@@ -144,7 +146,7 @@ func (j *Job) LockHasJob(ctx context.Context) bool {
 // Logged notes what Finish stores with a failure.
 func (j *Job) Logged(log Log) {
 	if j != nil {
-		j.log = log
+		j.log = log.trimmed()
 	}
 }
 

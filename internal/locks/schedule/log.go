@@ -84,7 +84,7 @@ func (s storedLog) lines() []string {
 }
 
 // finish stores the result of a start, with its log if it has failed. It removes the logs of the job's earlier runs.
-func (rec *record) finish(own *start, ran *backend.Result, log Log) {
+func (rec *record) finish(own *start, ran *backend.Result, log storedLog) {
 	for i, s := range rec.Starts {
 		if s.Length == own.Length {
 			rec.Starts[i].Log = storedLog{}
@@ -92,6 +92,6 @@ func (rec *record) finish(own *start, ran *backend.Result, log Log) {
 	}
 	own.Result = ran
 	if !own.succeeded() {
-		own.Log = log.trimmed()
+		own.Log = log
 	}
 }

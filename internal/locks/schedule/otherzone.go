@@ -15,9 +15,10 @@ type sighting struct {
 	Host string `json:"h,omitempty"`
 }
 
-// noteZone stores a sighting if the run that makes r skip had other times than r.
+// noteZone stores a sighting if the run that makes r skip had other times than r. A start by hand says nothing
+// about the time zone of its host.
 func (rec *record) noteZone(r request, usedBy start) {
-	if r.inOtherZone(usedBy) {
+	if r.inOtherZone(usedBy) && !r.ByHand && !usedBy.ByHand {
 		rec.OtherZone = sighting{millisOf(r.Started), briefHost(r.Host)}
 	}
 }

@@ -52,6 +52,7 @@ type start struct {
 	Result  *backend.Result `json:"result,omitempty"`
 	Failed  failures        `json:"failed,omitzero"` // see failedBefore
 	Log     storedLog       `json:"log,omitzero"`
+	ByHand  bool            `json:"by_hand,omitempty"` // see Options
 
 	unknown stored.Unknown
 }
@@ -142,6 +143,7 @@ func (r *record) dropEvidence() {
 	r.OtherZone = sighting{}
 	for i := range r.Starts {
 		r.Starts[i].Failed = failures{}
+		r.Starts[i].ByHand = false
 	}
 }
 

@@ -121,12 +121,12 @@ func TestYear(t *testing.T) {
 		label func(time.Time) string // names the period, without the code under test
 		least int                    // periods in the year
 	}{
-		{Options{calendar("hour", berlin), false}, format("2006-01-02 15 MST", berlin), 8760},
-		{Options{calendar("day", berlin), false}, format(time.DateOnly, berlin), 365},
-		{Options{calendar("day", santiago), true}, format(time.DateOnly, santiago), 365},
-		{Options{calendar("week", berlin), true}, func(t time.Time) string { return fmt.Sprint(t.In(berlin).ISOWeek()) }, 52},
-		{Options{calendar("month", santiago), false}, format("2006-01", santiago), 12},
-		{Options{Aligned(7 * time.Hour), false}, func(t time.Time) string { return fmt.Sprint(t.Unix() / (7 * 3600)) }, 1251},
+		{Options{Period: calendar("hour", berlin)}, format("2006-01-02 15 MST", berlin), 8760},
+		{Options{Period: calendar("day", berlin)}, format(time.DateOnly, berlin), 365},
+		{Options{Period: calendar("day", santiago), RetryFailed: true}, format(time.DateOnly, santiago), 365},
+		{Options{Period: calendar("week", berlin), RetryFailed: true}, func(t time.Time) string { return fmt.Sprint(t.In(berlin).ISOWeek()) }, 52},
+		{Options{Period: calendar("month", santiago)}, format("2006-01", santiago), 12},
+		{Options{Period: Aligned(7 * time.Hour)}, func(t time.Time) string { return fmt.Sprint(t.Unix() / (7 * 3600)) }, 1251},
 	} {
 		t.Run(c.Period.String(), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
