@@ -102,7 +102,7 @@ func (o *acquireOptions) parse(flags flagSet, args []string) error {
 			return usageError("--%s needs --pid", name)
 		}
 	}
-	if err := cmp.Or(fromVariables(flags, jobVariables...), checkMaxRun(flags, o.maxRun)); err != nil {
+	if err := cmp.Or(settings{flags: flags}.fromVariables(jobVariables...), checkMaxRun(flags, o.maxRun)); err != nil {
 		return err
 	}
 	if flags.Changed("pid") && o.pid < 1 {

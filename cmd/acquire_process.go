@@ -44,7 +44,7 @@ func (a *app) warnInteractive(name string, p proc.Process) {
 	}
 	for _, flag := range []string{"pool", "slots"} {
 		if isOn(a.settings.flags, flag) {
-			run += " --" + flag + " " + text.ShellQuote(lookup(a.settings.flags, flag).value)
+			run += " --" + flag + " " + text.ShellQuote(a.settings.lookup(flag).value)
 		}
 	}
 	a.ui.Warn(name, "--pid: process %d is an interactive shell. If the lock is lost or released by force, dlock kills it and all its jobs", p.PID)

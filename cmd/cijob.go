@@ -34,7 +34,7 @@ func (o *runOptions) jobToken(s settings) string {
 }
 
 func (s settings) sameNamespace(l cijob.Lock) bool {
-	namespace := lookup(s.flags, "namespace")
+	namespace := s.lookup("namespace")
 	return namespace.by == notGiven || namespace.value == l.Namespace
 }
 

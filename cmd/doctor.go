@@ -61,7 +61,7 @@ func newDoctorCmd(a *app) *cobra.Command {
 			if err := backend.CheckName(o.name); err != nil {
 				return err
 			}
-			if err := fromVariables(c.Flags(), "ttl"); err != nil {
+			if err := a.settings.fromVariables("ttl"); err != nil {
 				return err
 			}
 			return a.doctor(o)

@@ -29,6 +29,7 @@ type inspectOptions struct {
 	path     string
 	quiet    bool           // print nothing and answer by exit code
 	health   bool           // --check
+	lint     bool           // with --check
 	notify   []string       // at most one URL or command
 	webhook  *alarm.Webhook // if that is a URL
 	json     bool
@@ -125,6 +126,7 @@ func newInspectCmd(a *app, runF func(*inspectOptions) error) *cobra.Command {
 	flags := c.Flags()
 	flags.StringVar(&o.path, "path", "", "show the flock(1) lock on `FILE` (instead of named locks)")
 	flags.BoolVar(&o.health, "check", false, "print only problems and failed or missed jobs; exit with 1 if there are any")
+	flags.BoolVar(&o.lint, "lint", false, "with --check: also report the errors that dlock lint finds in your crontabs on this host")
 	flags.StringArrayVar(&o.notify, "notify", nil, "with --check: send alarms to `RECEIVER` (a URL or a shell command), once across all hosts")
 	flags.BoolVar(&o.json, "json", false, "print JSON")
 	flags.StringVar(&o.format, "format", formatText, "`FORMAT` is text, json or prometheus")
@@ -151,6 +153,8 @@ func (o *inspectOptions) check(flags flagSet) error {
 		return usageError("--path is empty")
 	case o.path != "" && (len(o.names) > 0 || slices.ContainsFunc([]string{"backend", "backend-file", "namespace"}, flags.Changed)):
 		return usageError("--path cannot be combined with a lock name, --backend, --backend-file or --namespace")
+	case o.lint && !o.health:
+		return &exitError{code: exitUsage, msg: "--lint needs --check", hint: "to check only your crontabs: dlock lint"}
 	case flags.Changed("notify") && !o.health:
 		return &exitError{code: exitUsage, msg: "--notify needs --check", hint: notifyUsage}
 	case flags.Changed("notify") && strings.TrimSpace(o.notify[0]) == "":

@@ -39,7 +39,7 @@ func (a *app) checkTwice(first status.Report, next func() status.Report) status.
 
 // checkHealth prints the findings and their hints.
 func (a *app) checkHealth(o *inspectOptions, first status.Report, next func() status.Report) error {
-	checked := a.checkTwice(first, next)
+	checked := a.checkTwice(first, next).With(a.lintHost(o))
 	if none, ok := nothingToWatch(first, checked); ok && !o.quiet {
 		a.ui.Warn("", "%s", none.Text)
 		a.ui.FollowUp(none.Hints.Other)

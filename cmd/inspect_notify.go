@@ -27,6 +27,7 @@ type notifier struct {
 	jobs      *locks.Service // nil if the settings are unusable
 	unusable  error
 	namespace string
+	linted    status.Linted
 }
 
 func (a *app) notify(o *inspectOptions) error {
@@ -35,7 +36,8 @@ func (a *app) notify(o *inspectOptions) error {
 	if _, signalled := errors.AsType[*interrupt.SignalError](err); signalled {
 		return err
 	}
-	n := notifier{app: a, opts: o, jobs: service, unusable: err, namespace: lookup(a.settings.flags, "namespace").value}
+	n := notifier{app: a, opts: o, jobs: service, unusable: err, namespace: a.settings.lookup("namespace").value}
+	n.linted = a.lintHost(o) // before the lock, so that a slow read delays no other host
 	self := owner.Self(backend.Run, nil, "")
 	check := alarm.Check{
 		Service: n.serviceName(), Host: alarm.Host{Name: self.Host, PIDNS: self.PIDNS},
@@ -70,7 +72,7 @@ func (n notifier) store(service *locks.Service, place ...string) alarm.Store {
 
 // localStores returns alarm.Check.Local. Unusable settings name no service, so their alarm has a memory apart.
 func (n notifier) localStores(files *locks.Service) []alarm.Store {
-	ofSettings := n.store(files, lookup(n.settings.flags, "backend-file").value, n.namespace)
+	ofSettings := n.store(files, n.settings.lookup("backend-file").value, n.namespace)
 	if n.jobs == nil {
 		return []alarm.Store{ofSettings}
 	}
@@ -106,7 +108,7 @@ func (n notifier) check(ctx context.Context, failure error) status.Checked {
 	if none, ok := nothingToWatch(first, checked); ok {
 		checked.Findings = slices.Insert(checked.Findings, 0, none)
 	}
-	return checked
+	return checked.With(n.linted)
 }
 
 func (n notifier) unchecked(err error) status.Checked {

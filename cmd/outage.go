@@ -23,7 +23,7 @@ func addOutageFlag(flags flagSet, usage string) {
 // outage returns the outage of the flag or its variable, or else that of the URL. The variable concerns only subcommands
 // with the flag, and inspect --check.
 func (s settings) outage(inURL time.Duration) (time.Duration, error) {
-	given := lookup(s.flags, "outage")
+	given := s.lookup("outage")
 	applies := s.flags.Lookup("outage") != nil || isOn(s.flags, "check")
 	if given.by == notGiven || !applies {
 		return inURL, nil

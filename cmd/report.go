@@ -34,12 +34,20 @@ func (f *reportFlags) addFlags(flags flagSet) {
 	flags.Lookup("report-fd").DefValue = ""
 }
 
+func checkReportFlags(flags flagSet) error {
+	if flags.Changed("report") && flags.Changed("report-fd") {
+		return usageError("--report and --report-fd cannot be combined")
+	}
+	return nil
+}
+
 // open checks that the report can be written, before the lock is taken.
 func (f *reportFlags) open(flags flagSet) error {
-	switch {
-	case flags.Changed("report") && flags.Changed("report-fd"):
+	if err := checkReportFlags(flags); err != nil {
 		f.file = ""
-		return usageError("--report and --report-fd cannot be combined")
+		return err
+	}
+	switch {
 	case flags.Changed("report"):
 		if err := atomicfile.Check(f.file); err != nil {
 			f.file = "" // do not write to it

@@ -16,6 +16,7 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/services"
+	"github.com/dlock/dlock/cmd/internal/lint"
 	"github.com/dlock/dlock/cmd/internal/mistakes"
 	"github.com/dlock/dlock/cmd/internal/show/terminal"
 	"github.com/dlock/dlock/cmd/internal/ui"
@@ -30,6 +31,7 @@ type app struct {
 	ui       *ui.Printer
 	find     target.Finder
 	settings settings
+	crontabs lint.Host
 }
 
 // Main runs dlock with the arguments after its name and returns its exit code.
@@ -47,7 +49,7 @@ func silenceLibraries() {
 func newApp(stdin io.Reader, stdout, stderr io.Writer) *app {
 	return &app{
 		stdin: stdin, stdout: stdout, ui: newPrinter(stderr),
-		find: services.Find, settings: settings{machineFile: "/etc/dlock/backend"},
+		find: services.Find, settings: settings{machineFile: "/etc/dlock/backend"}, crontabs: lint.ThisHost,
 	}
 }
 
@@ -159,6 +161,7 @@ func subcommands(a *app) map[string]func() *cobra.Command {
 		"release":    func() *cobra.Command { return newReleaseCmd(a, nil) },
 		"flock":      func() *cobra.Command { return newFlockCmd(a) },
 		"inspect":    func() *cobra.Command { return newInspectCmd(a, nil) },
+		"lint":       func() *cobra.Command { return newLintCmd(a) },
 		"forget":     func() *cobra.Command { return newForgetCmd(a) },
 		"doctor":     func() *cobra.Command { return newDoctorCmd(a) },
 		"bench":      func() *cobra.Command { return newBenchCmd(a) },

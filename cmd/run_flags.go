@@ -108,7 +108,33 @@ func (o *runOptions) parse(flags flagSet, args []string) error {
 	if err := o.report.open(flags); err != nil {
 		return err
 	}
-	if err := cmp.Or(o.check(flags), o.oncePer.check(flags, o.wait), fromVariables(flags, jobVariables...), checkConflicts(flags, runConflicts, poolConflicts), o.checkValues(flags)); err != nil {
+	if err := o.validate(settings{flags: flags}, args); err != nil {
+		return o.withProgramHint(err)
+	}
+	if o.path == "" && (flags.Changed("token") || flags.Changed("token-file")) {
+		if err := o.token.read(flags, o.name, false); err != nil {
+			return err
+		}
+	}
+	return checkBackgroundWorks(o.background)
+}
+
+const missingCommand = "missing command"
+
+// withProgramHint improves the hint for "dlock run ./job", which lacks the name and not the command.
+func (o *runOptions) withProgramHint(err error) error {
+	mayBePath := !o.named && strings.Contains(o.name, "/")
+	if err.Error() == missingCommand && mayBePath && mistakes.IsProgram(o.name) {
+		return &exitError{code: exitUsage, msg: missingCommand, hint: "the lock name comes first: dlock run NAME -- " + text.ShellQuote(o.name)}
+	}
+	return err
+}
+
+// validate is the part of parse that dlock lint shares, so it must not touch any file that the arguments name. Lint
+// also removes the values from its errors, and for that they must be quoted.
+func (o *runOptions) validate(s settings, args []string) error {
+	flags := s.flags
+	if err := cmp.Or(o.check(flags), o.oncePer.check(flags, o.wait), s.fromVariables(jobVariables...), checkConflicts(flags, runConflicts, poolConflicts), o.checkValues(flags)); err != nil {
 		return err
 	}
 	o.useCronDefaults(flags)
@@ -122,11 +148,6 @@ func (o *runOptions) parse(flags flagSet, args []string) error {
 		return &exitError{code: exitUsage, msg: "missing lock name and command", hint: "usage: dlock run NAME -- COMMAND"}
 	}
 	o.name, o.afterDash = args[0], flags.ArgsLenAtDash() == 0
-	if flags.Changed("token") || flags.Changed("token-file") {
-		if err := o.token.read(flags, o.name, false); err != nil {
-			return err
-		}
-	}
 	names := slices.Concat([]string{o.name}, o.also, o.alsoShared, o.pool)
 	return cmp.Or(o.usePool(), checkDistinctNames(names), o.parseCommand(args[1:]))
 }
@@ -142,7 +163,7 @@ func (o *runOptions) checkValues(flags flagSet) error {
 	case time.Duration(o.minHold) > backend.MaxTTL:
 		return usageError("--min-hold must be at most %s", text.Exact(backend.MaxTTL))
 	}
-	return cmp.Or(checkBackground(o.background), checkMaxRun(flags, o.maxRun), checkExitCode("skipped-exit-code", o.skippedCode))
+	return cmp.Or(checkReportFlags(flags), checkBackground(o.background), checkMaxRun(flags, o.maxRun), checkExitCode("skipped-exit-code", o.skippedCode))
 }
 
 // checkDistinctNames refuses invalid names, and a run that would wait for itself.
@@ -200,11 +221,7 @@ func (o *runOptions) parseCommand(args []string) error {
 		args = []string{"/bin/sh", "-c", args[1]} // not $SHELL: sudo sets it to nologin for a service account
 	}
 	if len(args) == 0 {
-		hint := o.usage("-- COMMAND")
-		if mistakes.IsProgram(o.name) && !o.named && strings.Contains(o.name, "/") {
-			hint = "the lock name comes first: dlock run NAME -- " + text.ShellQuote(o.name)
-		}
-		return &exitError{code: exitUsage, msg: "missing command", hint: hint}
+		return &exitError{code: exitUsage, msg: missingCommand, hint: o.usage("-- COMMAND")}
 	}
 	o.command = args
 	return nil

@@ -33,10 +33,15 @@ func (a *app) warnOfBashRedirection(o *runOptions) {
 	if !hasBashRedirection(o.shellText) {
 		return
 	}
-	if shell, _ := filepath.EvalSymlinks("/bin/sh"); filepath.Base(shell) == "dash" {
+	if shIsDash() {
 		a.ui.Warn(o.name, "-c uses /bin/sh, which is dash. There, &> sends the command to the background, and its exit code is lost. "+
 			"Instead of -c, write: -- bash -c")
 	}
+}
+
+func shIsDash() bool {
+	shell, _ := filepath.EvalSymlinks("/bin/sh")
+	return filepath.Base(shell) == "dash"
 }
 
 // hasBashRedirection reports whether a shell would find &> outside of quotes and comments.

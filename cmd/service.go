@@ -27,7 +27,7 @@ func (s settings) target() (target.Target, error) {
 
 // locate follows the first flag, variable or file that names a lock service.
 func (s settings) locate() (target.Target, error) {
-	direct, inFile := lookup(s.flags, "backend"), lookup(s.flags, "backend-file")
+	direct, inFile := s.lookup("backend"), s.lookup("backend-file")
 	switch {
 	case s.path() != "":
 		return target.Target{Path: s.path()}, nil
@@ -62,7 +62,7 @@ func (s settings) complete(t target.Target) (_ target.Target, err error) {
 	if t.Outage, err = s.outage(t.Outage); err != nil {
 		return t, err
 	}
-	namespace := lookup(s.flags, "namespace")
+	namespace := s.lookup("namespace")
 	if namespace.by == notGiven || t.Path != "" {
 		return t, nil
 	}
@@ -74,12 +74,19 @@ func (s settings) complete(t target.Target) (_ target.Target, err error) {
 	return t, nil
 }
 
-func targetInFile(path setting) (none target.Target, _ error) {
+func checkBackendFile(path setting) error {
 	switch {
 	case path.value == "":
-		return none, usageError("%s is empty", path.source)
+		return usageError("%s is empty", path.source)
 	case strings.Contains(path.value, "://"):
-		return none, usageError("%s expects a file that contains the URL; pass the URL itself with --backend or DLOCK_BACKEND", path.source)
+		return usageError("%s expects a file that contains the URL; pass the URL itself with --backend or DLOCK_BACKEND", path.source)
+	}
+	return nil
+}
+
+func targetInFile(path setting) (none target.Target, _ error) {
+	if err := checkBackendFile(path); err != nil {
+		return none, err
 	}
 	t, err := readTarget(path.value)
 	if isUnreadable(err) {

@@ -20,6 +20,8 @@ type settings struct {
 	flags       flagSet // of the subcommand; nil until they are parsed
 	machineFile string  // names the lock service of this machine
 
+	env func(name string) (string, bool) // nil for the variables of this process
+
 	forOtherShell bool // suggested commands will run without the variables and the directory of this process
 }
 
@@ -35,14 +37,14 @@ func addSettingFlags(flags flagSet) {
 
 // configure says which messages u prints, and how.
 func (s settings) configure(u *ui.Printer) error {
-	format := lookup(s.flags, "log-format")
+	format := s.lookup("log-format")
 	if format.by != notGiven && format.value != "text" && format.value != "json" {
 		return usageError("invalid log format %q: use text or json", format.value)
 	}
 	u.JSON = format.value == "json"
 	u.CI = ui.InCI()
 	u.Verbose = isOn(s.flags, "verbose")
-	quiet := lookup(s.flags, "quiet")
+	quiet := s.lookup("quiet")
 	if quiet.by == fromVariable && s.flags.Changed("verbose") {
 		return nil
 	}
@@ -60,10 +62,10 @@ func (s settings) configure(u *ui.Printer) error {
 }
 
 // given says whether the user has set a flag or its variable.
-func (s settings) given(flag string) givenBy { return lookup(s.flags, flag).by }
+func (s settings) given(flag string) givenBy { return s.lookup(flag).by }
 
 // path returns the file of --path, which takes the place of the lock service, or "".
-func (s settings) path() string { return lookup(s.flags, "path").value }
+func (s settings) path() string { return s.lookup("path").value }
 
 // next returns a dlock command that the user may type next, for the same lock service.
 func (s settings) next(subcommand string, args ...string) string {
@@ -71,7 +73,7 @@ func (s settings) next(subcommand string, args ...string) string {
 		return mistakes.Suggest(s.flags, subcommand, args...)
 	}
 	subcommand += s.serviceFlag()
-	if namespace := lookup(s.flags, "namespace"); namespace.by != notGiven {
+	if namespace := s.lookup("namespace"); namespace.by != notGiven {
 		subcommand += " --namespace " + text.ShellQuote(namespace.value)
 	}
 	return mistakes.Command(subcommand, args...)
@@ -79,7 +81,7 @@ func (s settings) next(subcommand string, args ...string) string {
 
 // serviceFlag returns the flag that names this lock service in another shell, after a blank, or "".
 func (s settings) serviceFlag() string {
-	url, file := lookup(s.flags, "backend"), lookup(s.flags, "backend-file")
+	url, file := s.lookup("backend"), s.lookup("backend-file")
 	switch {
 	case file.by > url.by && !mistakes.MayBeSecret("backend-file", file.value) && !target.IsStream(file.value):
 		if absolute, err := filepath.Abs(file.value); err == nil && file.value != "" {

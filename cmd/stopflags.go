@@ -80,10 +80,15 @@ func signalName(sig syscall.Signal) string {
 var backgrounds = map[string]runner.Background{"wait": runner.Wait, "wait-daemons": runner.WaitDaemons, "kill": runner.Kill, "ignore": runner.Ignore}
 
 func checkBackground(value string) error {
-	switch action, known := backgrounds[value]; {
-	case !known:
+	if _, known := backgrounds[value]; !known {
 		return usageError("invalid --background %q: use wait, wait-daemons, kill or ignore", value)
-	case action == runner.WaitDaemons && !(proc.Subreapers && proc.Listable()):
+	}
+	return nil
+}
+
+// checkBackgroundWorks refuses an action that this host cannot carry out.
+func checkBackgroundWorks(value string) error {
+	if backgrounds[value] == runner.WaitDaemons && !(proc.Subreapers && proc.Listable()) {
 		return &exitError{
 			code: exitUsage, msg: "--background wait-daemons needs Linux with /proc to see daemons",
 			hint: "keep the server in the foreground, and leave out --background",

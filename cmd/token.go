@@ -114,7 +114,7 @@ func (a *app) tokenFailed(service *locks.Service, name, token string, err error)
 // askedService says where dlock looked for a lock. A user who forgot --backend or --namespace still holds it elsewhere.
 func (a *app) askedService(service *locks.Service) string {
 	name := status.DescribeService(service.Limits())
-	if namespace := lookup(a.settings.flags, "namespace").value; namespace != "" {
+	if namespace := a.settings.lookup("namespace").value; namespace != "" {
 		name += ", namespace " + namespace
 	}
 	return name

@@ -41,23 +41,26 @@ func (s setting) invalid(why error) error {
 
 // lookup returns what the user has set for a flag. An empty variable counts as unset, since templates produce such
 // variables. That does not apply if it could move a lock: a host that has lost its URL must not fall back to local files.
-func lookup(flags flagSet, flag string) setting {
-	if flags.Changed(flag) {
-		return setting{flags.Lookup(flag).Value.String(), fromFlag, "--" + flag}
+func (s settings) lookup(flag string) setting {
+	if s.flags.Changed(flag) {
+		return setting{s.flags.Lookup(flag).Value.String(), fromFlag, "--" + flag}
 	}
-	v := variables[flag]
-	if value, set := os.LookupEnv(v.name); value != "" || (set && v.movesLocks) {
+	v, env := variables[flag], s.env
+	if env == nil {
+		env = os.LookupEnv
+	}
+	if value, set := env(v.name); value != "" || (set && v.movesLocks) {
 		return setting{value, fromVariable, v.name}
 	}
 	return setting{}
 }
 
 // fromVariables gives these flags the values of their variables, unless the user has set the flags.
-func fromVariables(flags flagSet, names ...string) error {
+func (s settings) fromVariables(names ...string) error {
 	for _, name := range names {
-		if s := lookup(flags, name); s.by == fromVariable {
-			if err := flags.Lookup(name).Value.Set(s.value); err != nil {
-				return s.invalid(err)
+		if given := s.lookup(name); given.by == fromVariable {
+			if err := s.flags.Lookup(name).Value.Set(given.value); err != nil {
+				return given.invalid(err)
 			}
 		}
 	}

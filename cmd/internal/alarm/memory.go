@@ -38,14 +38,22 @@ type topic struct {
 const zoneSuffix = "\ttime zones"
 
 func topicOf(f status.Finding) topic {
+	if f.Mistake != "" {
+		return topic{crontabPrefix + f.Mistake, true}
+	}
 	if f.Kind == status.OtherZone {
 		return topic{f.Lock + zoneSuffix, true}
 	}
 	return topic{f.Lock, f.Kind&(status.Problem|status.Unchecked|status.Unwritable) != 0}
 }
 
-// name returns the name of the lock.
-func (t topic) name() string { return strings.TrimSuffix(t.Lock, zoneSuffix) }
+// name returns the name of the lock or the crontab line.
+func (t topic) name() string {
+	if t.isCrontab() {
+		return t.crontabLine()
+	}
+	return strings.TrimSuffix(t.Lock, zoneSuffix)
+}
 
 func (t topic) isOutage() bool { return t.Unsteady && t.Lock == "" }
 
@@ -64,7 +72,7 @@ type entry struct {
 // Host is the place of a check. It decides which processes the check can see.
 type Host struct {
 	Name  string `json:"h"`
-	PIDNS string `json:"n,omitempty"`
+	PIDNS string `json:"n,omitempty"` // for a crontab, status.Linted.Reader
 }
 
 func (e entry) hasWitness() bool { return e.Witness != Host{} }
@@ -156,7 +164,7 @@ func (m memory) with(entries []entry) memory {
 	}
 	m.Open = nil
 	room := schedule.AlarmRoom - headSize - len(m.unknown)
-	for _, e := range slices.SortedStableFunc(slices.Values(entries), func(a, b entry) int { return cmp.Compare(rank(a), rank(b)) }) {
+	for _, e := range slices.SortedStableFunc(slices.Values(withFewCrontabs(entries)), func(a, b entry) int { return cmp.Compare(rank(a), rank(b)) }) {
 		text, _ := json.Marshal(e) // as in encode
 		if room -= len(text) + len(","); room < 0 {
 			break

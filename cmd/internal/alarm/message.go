@@ -31,7 +31,11 @@ func (c Check) message(n news, jobs map[string]int) string {
 	if n.greeting {
 		d.greeting.lines = []string{greeting}
 	}
-	d.listAll.lines = []string{c.clean("To list all findings: " + c.Suggest("inspect --check"))}
+	listAll := "inspect --check"
+	if slices.ContainsFunc(slices.Concat(n.alarms, n.open), fault.isCrontab) {
+		listAll += " --lint"
+	}
+	d.listAll.lines = []string{c.clean("To list all findings: " + c.Suggest(listAll))}
 	changed := c.items(n.changed)
 	suspects := min(len(changed), max(n.restGrown, mostSuspects))
 	d.alarms.items = append(c.items(n.alarms), changed[:suspects]...)
@@ -43,7 +47,10 @@ func (c Check) message(n news, jobs map[string]int) string {
 		d.open.items = append(d.open.items, c.items(n.open)...)
 		for _, e := range n.elsewhere {
 			words := "problem: only " + e.Witness.Name + " can see it. For details, run this on that host: " + c.Suggest("inspect", e.Lock)
-			d.open.items = append(d.open.items, c.item(status.Finding{Lock: e.Lock, Text: words}))
+			if e.isCrontab() {
+				words = "error on " + e.Witness.Name + ". For details, run this there as the crontab's user: dlock lint"
+			}
+			d.open.items = append(d.open.items, c.item(status.Finding{Lock: e.name(), Text: words}))
 		}
 	}
 	d.lead()
@@ -75,7 +82,7 @@ func (c Check) items(faults []fault) (items []item) {
 	for _, f := range slices.SortedStableFunc(slices.Values(faults), byAge) {
 		found := f.findings
 		if more := len(found) - mostLines; more > 0 {
-			found = append(slices.Clone(found[:mostLines]), status.Finding{Lock: f.name(), Text: "and " + plural(more, "more finding")})
+			found = append(slices.Clone(found[:mostLines]), status.Finding{Lock: f.name(), Text: "and " + text.Plural(more, "more finding")})
 		}
 		items = append(items, c.item(found...))
 	}
@@ -111,29 +118,22 @@ func (n news) counts(jobs map[string]int) string {
 		for _, count := range jobs {
 			total += count
 		}
-		parts = append(parts, "now watching "+plural(total, "job"))
+		parts = append(parts, "now watching "+text.Plural(total, "job"))
 	}
 	added := max(0, n.restGrown)
-	add(len(n.alarms)+added, plural(len(n.alarms)+added, "new alarm"))
+	add(len(n.alarms)+added, text.Plural(len(n.alarms)+added, "new alarm"))
 	well := len(slices.DeleteFunc(slices.Clone(n.ended), func(e endedAlarm) bool { return e.how != recovered }))
 	add(well, fmt.Sprint(well, " recovered"))
 	add(len(n.ended)-well, fmt.Sprint(len(n.ended)-well, " no longer watched"))
-	add(-n.restGrown, plural(-n.restGrown, "unnamed alarm")+" ended")
+	add(-n.restGrown, text.Plural(-n.restGrown, "unnamed alarm")+" ended")
 	if added == 0 && len(n.changed) > 0 {
 		parts = append(parts, "findings have changed")
 	} else if len(parts) == 0 {
 		parts = append(parts, "reminder")
 	}
 	open := len(n.open) + len(n.elsewhere) + len(n.changed) - added
-	add(open, plural(open, "alarm")+" still open")
+	add(open, text.Plural(open, "alarm")+" still open")
 	return strings.Join(parts, ", ")
-}
-
-func plural(count int, noun string) string {
-	if count != 1 {
-		noun += "s"
-	}
-	return fmt.Sprint(count, " ", noun)
 }
 
 func (e endedAlarm) describe() (words string) {
@@ -148,6 +148,8 @@ func (e endedAlarm) describe() (words string) {
 		words = "recovered: the check and its lock service are working again"
 	case e.Lock == "":
 		words = "recovered: the check has found a job to watch"
+	case e.isCrontab():
+		words = "recovered: dlock lint no longer finds this error on " + e.Witness.Name
 	case e.name() != e.Lock:
 		words = "recovered: there is no longer any sign of different time zones"
 	case e.Unsteady:

@@ -97,7 +97,7 @@ func checkMessage(message string, format Format, n news) error {
 		return fmt.Errorf("markup %q", markup)
 	}
 	subject, body, _ := strings.Cut(message, "\n")
-	if !strings.Contains(subject, plural(len(n.alarms), "new alarm")) {
+	if !strings.Contains(subject, text.Plural(len(n.alarms), "new alarm")) {
 		return fmt.Errorf("the subject does not count %d alarms", len(n.alarms))
 	}
 	if first := text.Safe(n.alarms[0].findings[0].Lock); !strings.Contains("\n"+body, "\n"+first+": failed") {

@@ -162,7 +162,7 @@ func (s sight) found(e entry, f fault) entry {
 	e.Clear = 0
 	e.Since = cmp.Or(e.Since, s.now)
 	if f.onlyHere() {
-		e.Witness = s.host
+		e.Witness = s.witnessFor(e.topic)
 		e.Seen = s.now
 	}
 	return e
@@ -170,7 +170,7 @@ func (s sight) found(e entry, f fault) entry {
 
 // notFound decides about an alarm for which this check has no finding.
 func (s sight) notFound(e entry, remind bool) (entry, ending) {
-	ofOtherHost := e.hasWitness() && e.Witness != s.host
+	ofOtherHost := e.hasWitness() && e.Witness != s.witnessFor(e.topic)
 	isOwnJob := !e.Unsteady && slices.Contains(s.Own, e.Lock) && s.Jobs[e.Lock] == 0
 	switch {
 	case !e.isOutage() && !s.seesJobs():
@@ -179,6 +179,10 @@ func (s sight) notFound(e entry, remind bool) (entry, ending) {
 		if remind && s.now.since(e.Seen) >= witnessGone {
 			return e, unobserved
 		}
+		return e, notEnded
+	case e.isCrontab() && s.Linted.Partial: // the line may be in the table that could not be read
+		e.Clear = 0
+		e.Seen = s.now
 		return e, notEnded
 	case e.Unsteady && e.Clear == 0:
 		e.Clear = s.now

@@ -33,8 +33,8 @@ func lazyRegexp(pattern string) func() *regexp.Regexp {
 }
 
 // checkedLater matches the constructs in which the parser is stricter than the shells, which look at them only when
-// they get there: arithmetic, here-documents, operators in ${…}, backquotes and subscripts.
-var checkedLater = lazyRegexp(`\(\(|<<|\$\{(\}|\w*[^\w}])|\x60|[\w$\[]\[|\b(let|export|declare|time)\b|!`)
+// they get there: arithmetic, here-documents, operators in ${…}, backquotes, subscripts and the keywords of bash.
+var checkedLater = lazyRegexp(`\(\(|<<|\$\{(\}|\w*[^\w}])|\x60|[\w$\[]\[|\b(let|export|declare|time|function)\b|\]\]|!`)
 
 // syntaxError is why a shell may refuse a command. It has nothing of the parser's message, which can quote a secret.
 type syntaxError struct {
@@ -63,7 +63,7 @@ func (l Linter) parse(shell, command string) (*syntax.File, *syntaxError) {
 	case !syntax.IsIncomplete(err):
 	case strings.Contains(err.Error(), "without closing quote"):
 		e.open = "a quote"
-	case strings.Contains(err.Error(), "without matching"):
+	case strings.Contains(err.Error(), "without matching") && !strings.Contains(err.Error(), "]"): // only bash pairs those
 		e.open = "a bracket"
 	}
 	wellKnown := dialect == syntax.LangPOSIX || dialect == syntax.LangBash

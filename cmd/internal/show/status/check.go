@@ -26,6 +26,7 @@ type Checked struct {
 	Jobs     map[string]int    // the number of watched jobs of each lock. A named lock has at least one
 	Own      []string          // the locks of the jobs under which the check runs
 	GoodRuns map[string]string // for the recovery message of each lock: when and where it last ran successfully
+	Linted   Linted
 }
 
 // Suggester returns a dlock command that the user may type next.

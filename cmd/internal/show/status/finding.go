@@ -36,6 +36,7 @@ type Finding struct {
 	Kind     Kind
 	Ago      time.Duration // since the run or the missed time, or 0
 	OnlyHere bool          // other hosts cannot see this problem
+	Mistake  string        // of --lint: a rule, a blank, and a lock or a schedule. Lock is then FILE:LINE
 	Hints    Hints
 	Log      []string // indented lines about the output of the failed run
 }

@@ -1,0 +1,47 @@
+package alarm
+
+import "strings"
+
+// crontabPrefix begins the topic of an error that --lint has found, and status.Finding.Mistake follows. No lock name has
+// a tab, so such an alarm hides no problem of its lock.
+const crontabPrefix = "crontab\t"
+
+// mostCrontabTopics keeps a broken file from filling the memory. Further errors wait for a reminder or a free place.
+const mostCrontabTopics = 5
+
+func (t topic) isCrontab() bool { return strings.HasPrefix(t.Lock, crontabPrefix) }
+
+// crontabLine names the line by its lock, or else by its schedule.
+func (t topic) crontabLine() string {
+	switch _, subject, _ := strings.Cut(t.Lock, " "); {
+	case subject == "":
+		return "crontab line"
+	case strings.ContainsAny(subject, " @"):
+		return "crontab line at '" + subject + "'"
+	default:
+		return "crontab line of " + subject
+	}
+}
+
+// witnessFor returns who this check is, as far as a topic is concerned. For a crontab, that differs from a check of
+// another user, without --lint, or of an earlier release, so none of those starts a recovery.
+func (s sight) witnessFor(t topic) Host {
+	if t.isCrontab() {
+		return Host{Name: s.host.Name, PIDNS: s.Linted.Reader}
+	}
+	return s.host
+}
+
+// withFewCrontabs drops the crontab entries beyond the limit.
+func withFewCrontabs(entries []entry) (kept []entry) {
+	crontabs := 0
+	for _, e := range entries {
+		if e.isCrontab() {
+			crontabs++
+		}
+		if !e.isCrontab() || crontabs <= mostCrontabTopics {
+			kept = append(kept, e)
+		}
+	}
+	return kept
+}

@@ -1,0 +1,204 @@
+package cmd
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/dlock/dlock/backend/services"
+	"github.com/dlock/dlock/cmd/internal/lint"
+	"github.com/dlock/dlock/cmd/internal/mistakes"
+	"github.com/dlock/dlock/cmd/internal/ui"
+	"github.com/dlock/dlock/internal/locks/target"
+)
+
+// cronRun is a dlock run in a crontab. It goes through the flags and checks of a real run, but has no side effects.
+type cronRun struct {
+	opts      runOptions
+	command   *cobra.Command
+	variables lint.Variables
+	unknown   []string // the flags whose value is only known at run time
+}
+
+// parseCronRun is lint.Linter.ParseRun.
+func parseCronRun(line []string, variables lint.Variables) (lint.Run, bool) {
+	r := &cronRun{command: &cobra.Command{Use: "run", Aliases: []string{"exec"}}, variables: variables}
+	root := &cobra.Command{Use: "dlock"}
+	addSettingFlags(root.PersistentFlags())
+	root.AddCommand(r.command)
+	found, args, _ := root.Find(line) // after an error, found is root
+	if found != r.command {
+		return lint.Run{}, false
+	}
+	r.opts.addFlags(r.command)
+	r.command.InitDefaultHelpFlag()
+	flags := r.command.Flags()
+	if err := cmp.Or(flags.ParseAll(args, r.set), mistakes.RefuseOneDash(r.command, line)); err != nil {
+		return lint.Run{Rejected: r.flagProblem(line, err)}, true
+	}
+	if flags.Changed("help") {
+		return lint.Run{}, false
+	}
+	// Which other flags are valid or harmless depends on the values of these.
+	if lint.Ambiguous(flags.Args()) || r.lacks("once-per", "aligned", "retry-failed", "quiet") {
+		return lint.Run{}, true
+	}
+	return r.validate(flags), true
+}
+
+// set sets a flag. It leaves out one with an unknown value, unless other arguments need that flag.
+func (r *cronRun) set(f *pflag.Flag, value string) error {
+	if !lint.Known(value) {
+		r.unknown = append(r.unknown, f.Name)
+		switch f.Name {
+		case "cron":
+			value = "@daily"
+		case "path", "command":
+		default:
+			return nil
+		}
+	}
+	return r.command.Flags().Set(f.Name, value)
+}
+
+func (r *cronRun) lacks(flags ...string) bool {
+	return slices.ContainsFunc(flags, func(flag string) bool { return slices.Contains(r.unknown, flag) })
+}
+
+// knownVariable hides the variables that are unknown, or that a flag with an unknown value overrides.
+func (r *cronRun) knownVariable(name string) (string, bool) {
+	value, set := r.variables(name)
+	if !lint.Known(value) || slices.ContainsFunc(r.unknown, func(flag string) bool { return variables[flag].name == name }) {
+		return "", false
+	}
+	return value, set
+}
+
+func (r *cronRun) validate(flags flagSet) (run lint.Run) {
+	o, args := &r.opts, slices.Clone(flags.Args())
+	switch {
+	case len(args) == 0 || flags.Changed("path"):
+	case lint.Known(args[0]):
+		run.Name = args[0]
+	default:
+		args[0] = "(unknown name)"
+	}
+	a := app{ui: &ui.Printer{Out: io.Discard}, settings: settings{env: r.knownVariable}}
+	err := a.loadSettings(flags)
+	if err := cmp.Or(err, o.validate(a.settings, args), r.checkService(a.settings)); err != nil {
+		if len(args) < 2 || (args[1] != "--" && args[1] != "-c") {
+			run.Name = "" // it may be a stray value
+		}
+		run.Rejected = usageProblem(err)
+		return run
+	}
+	if strings.HasPrefix(o.command[0], "-") {
+		run.Rejected = lint.Problem{
+			Text: "a flag comes after the lock name, so dlock takes it as the command",
+			Hint: "put flags first: dlock run [flags] NAME -- COMMAND, or dlock run [flags] NAME -c 'SHELL COMMAND'",
+		}
+		return run
+	}
+	run.Command = o.command
+	run.Place, run.PerUser = r.place(a.settings)
+	run.Periodic = o.oncePer.set()
+	run.RetryFailed = o.oncePer.options.RetryFailed
+	run.Quiet = a.ui.Quiet
+	run.SkipFails = o.skippedCode != 0 || r.lacks("skipped-exit-code")
+	run.LateUnknown = r.lacks("max-late", "wait")
+	if !r.lacks("cron") {
+		run.Cron = o.oncePer.cron
+		run.Period = o.oncePer.options.Period
+	}
+	return run
+}
+
+// knows reports whether a setting is known, whether it comes from its flag or from its variable.
+func (r *cronRun) knows(flag string) bool {
+	value, _ := r.variables(variables[flag].name)
+	return !r.lacks(flag) && (lint.Known(value) || r.command.Flags().Changed(flag))
+}
+
+// checkService checks as much of the lock service's settings as it can without opening a file.
+func (r *cronRun) checkService(s settings) error {
+	url, file := s.lookup("backend"), s.lookup("backend-file")
+	switch {
+	case s.path() != "" || !r.knows("backend") || !r.knows("backend-file"):
+	case file.by > url.by:
+		if err := checkBackendFile(file); err != nil {
+			return err
+		}
+	case url.by != notGiven && services.Find(strings.TrimSpace(url.value)) == nil:
+		return usageError("%s is not the URL of a lock service, such as redis://HOST", url.source)
+	}
+	_, err := s.complete(target.Target{Path: s.path()})
+	return err
+}
+
+// place returns lint.Run.Place and PerUser.
+func (r *cronRun) place(s settings) (place string, perUser bool) {
+	if !r.knows("backend") || !r.knows("backend-file") || !r.knows("namespace") {
+		return "", false
+	}
+	service, namespace := s.lookup("backend"), s.lookup("namespace")
+	perUser = service.by == notGiven
+	if file := s.lookup("backend-file"); file.by > service.by {
+		if !filepath.IsAbs(file.value) || strings.HasPrefix(file.value, "/dev/") { // it depends on a cd or a redirection
+			return "", false
+		}
+		service, perUser = file, false
+	}
+	return fmt.Sprintf("%q %q %t", service.value, namespace.value, namespace.by == notGiven), perUser
+}
+
+const (
+	rejected    = "dlock run rejects this line: "
+	runHelpHint = "see dlock run --help"
+)
+
+// flagProblem words an error of the flag parser anew, since that quotes values. It finds no problem with a flag whose
+// name is only known at run time.
+func (r *cronRun) flagProblem(line []string, err error) lint.Problem {
+	if oneDash, ok := errors.AsType[*mistakes.Error](mistakes.RefuseOneDash(r.command, line)); ok {
+		return lint.Problem{Text: rejected + oneDash.Msg, Hint: oneDash.Hint}
+	}
+	if e, ok := errors.AsType[*pflag.InvalidValueError](err); ok {
+		return lint.Problem{Text: rejected + "invalid value for --" + e.GetFlag().Name, Hint: runHelpHint}
+	}
+	if e, ok := errors.AsType[*pflag.ValueRequiredError](err); ok {
+		return lint.Problem{Text: rejected + "--" + e.GetFlag().Name + " needs a value", Hint: runHelpHint}
+	}
+	p := lint.Problem{Text: rejected + "unknown flag", Hint: runHelpHint}
+	if e, ok := errors.AsType[*pflag.NotExistError](err); ok {
+		switch name := e.GetSpecifiedName(); {
+		case !lint.Known(name):
+			return lint.Problem{}
+		case e.GetSpecifiedShortnames() != "":
+			p.Text += " -" + name
+		case strings.Trim(name, "abcdefghijklmnopqrstuvwxyz-_") == "": // anything else may be joined to a value
+			p.Text += fmt.Sprintf(" --%.30s", name)
+		}
+	}
+	if explained, ok := errors.AsType[*mistakes.Error](mistakes.FlagError(r.command, nil, line, err)); ok {
+		p.Hint = explained.Hint
+	}
+	return p
+}
+
+// usageProblem removes the values from a usage error. They are quoted, or are numbers after a flag or after "not".
+func usageProblem(err error) lint.Problem {
+	value := regexp.MustCompile(`(?:, not| in)? ?"(?:\\.|[^"\\])*"|, not -?\d+|(-code) \d+`)
+	p := lint.Problem{Text: rejected + value.ReplaceAllString(err.Error(), "$1"), Hint: runHelpHint}
+	if e, ok := errors.AsType[*exitError](err); ok && (e.hint == cronHint || e.hint == mistakes.ShellCommandHint) {
+		p.Hint = e.hint // others may repeat an argument
+	}
+	return p
+}
