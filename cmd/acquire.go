@@ -106,7 +106,7 @@ func (o *acquireOptions) parse(flags flagSet, args []string) error {
 		return err
 	}
 	if flags.Changed("pid") && o.pid < 1 {
-		return usageError("--pid expects the number of a process, not %d", int(o.pid))
+		return usageError("--pid expects a process ID, not %d", int(o.pid))
 	}
 	if len(args) != 1 {
 		hint := "usage: dlock acquire NAME"

@@ -149,7 +149,7 @@ func (a *app) ended(o *runOptions, summary *runSummary, out session.Outcome) err
 	case len(out.Left) > 0:
 		e.msg = fmt.Sprintf("lost: %s could not be killed before the lease ended, so the lock was not released", pids(out.Left))
 	case out.Cause == runner.MaxRun:
-		summary.Message = fmt.Sprintf("--max-run %v is over", &o.maxRun)
+		summary.Message = fmt.Sprintf("timed out after %v (--max-run)", &o.maxRun)
 	case out.Lost != nil:
 		summary.Message = "lost: " + out.Lost.Error()
 	case out.Cause == runner.Deadline:

@@ -47,10 +47,10 @@ func (r *runEvents) Runner(e runner.Event) {
 		case e.Signal != 0:
 			r.ui.Detail(name, "got %s: stopping the command, SIGKILL in %s", signalName(e.Signal), text.Exact(e.Grace))
 		case list != "" && backgrounds[r.opts.background] == runner.Wait:
-			r.ui.Warn(name, "--max-run %v is over: the command has ended, but left running: %s. Stopping them, SIGKILL in %s. "+
+			r.ui.Warn(name, "timed out after %v (--max-run): the command has ended, but left running: %s. Stopping them, SIGKILL in %s. "+
 				"If the job does not need them, add --background kill. "+keepServer, &r.opts.maxRun, list, text.Exact(e.Grace))
 		default:
-			r.ui.Warn(name, "--max-run %v is over: stopping the command, SIGKILL in %s", &r.opts.maxRun, text.Exact(e.Grace))
+			r.ui.Warn(name, "timed out after %v (--max-run): stopping the command, SIGKILL in %s", &r.opts.maxRun, text.Exact(e.Grace))
 		}
 	case runner.Killing:
 		r.ui.Warn(name, "got %s again: killing the command with SIGKILL", signalName(e.Signal))

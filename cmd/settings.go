@@ -26,7 +26,7 @@ type settings struct {
 }
 
 func addSettingFlags(flags flagSet) {
-	flags.StringP("backend", "b", "", "lock service `URL`, such as redis://HOST (or file:///DIR; default: local files; $DLOCK_BACKEND)")
+	flags.StringP("backend", "b", "", "lock service `URL`, such as redis://HOST ($DLOCK_BACKEND). The default is local files; file:///DIR chooses their directory")
 	flags.String("backend-file", "", "read that URL from `FILE` ($DLOCK_BACKEND_FILE)")
 	flags.String("namespace", "", "add `PREFIX` to all lock names ($DLOCK_NAMESPACE). The default is \"dlock\", "+
 		"except on files, on Kubernetes, and when the URL has its own prefix")
