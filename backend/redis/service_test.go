@@ -40,6 +40,9 @@ func TestConformance(t *testing.T) {
 				admin := server.Database(db)
 				return backendtest.Service{
 					Dial: func(namespace string) backend.Backend { return open(t, address, namespace) },
+					DialVia: func(via func(string) string) backend.Backend {
+						return open(t, strings.Replace(address, server.Addr(), via(server.Addr()), 1), namespace)
+					},
 					Wipe: func() { redistest.Do(t, admin, "flushdb") },
 					Newer: func(name string) {
 						redistest.Do(t, admin, "hset", redistest.SideKey(namespace, name, "m"), "version", 99)
