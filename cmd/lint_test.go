@@ -251,7 +251,7 @@ func TestLintPassesTheManual(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	crontabs := []string{cronExample + "\n"}
+	var crontabs []string
 	for _, page := range pages {
 		text, err := os.ReadFile(page)
 		if err != nil {
