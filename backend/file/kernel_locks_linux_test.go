@@ -44,7 +44,12 @@ func TestParseKernelLocks(t *testing.T) {
 func FuzzParseKernelLocks(f *testing.F) {
 	f.Add("1: FLOCK  ADVISORY  WRITE 4242 08:01:131099 0 EOF\n1: -> FLOCK  ADVISORY  READ 4243 08:01:131099 0 EOF\n")
 	f.Add("->\n: ->\n1: -> FLOCK")
-	f.Fuzz(func(t *testing.T, text string) { parseKernelLocks(text, "FLOCK") })
+	f.Fuzz(func(t *testing.T, text string) {
+		locks := parseKernelLocks(text+"\n9: FLOCK  ADVISORY  READ 77 08:01:5 0 EOF\n", "FLOCK")[inode{8, 1, 5}]
+		if len(locks) == 0 || locks[len(locks)-1] != (kernelLock{pid: 77, shared: true}) {
+			t.Errorf("the text hides the holder on the next line: %+v", locks)
+		}
+	})
 }
 
 // TestWaiterNoticesAReplacedLockFile replaces the lock file while a waiter waits for a detached lock to end.
