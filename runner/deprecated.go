@@ -1,5 +1,7 @@
 package runner
 
+import "os"
+
 // Survivors says what happens to the background processes of a command.
 //
 // Deprecated: use [Background].
@@ -12,3 +14,8 @@ const (
 	WaitingSurvivors = WaitingForBackground
 	KillingSurvivors = StoppingBackground
 )
+
+// StartAgain is StartAgainWith without further descriptors.
+//
+// Deprecated: use [StartAgainWith].
+func StartAgain(name string) (pid int, conn *os.File, err error) { return StartAgainWith(name, nil) }

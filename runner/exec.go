@@ -49,12 +49,9 @@ func explain(spec Spec, err error) error {
 	return notStartable(spec.Args[0], err)
 }
 
-// StartAgain starts this program once more under another name, with the same arguments, in a new
+// StartAgainWith starts this program once more under another name, with the same arguments, in a new
 // session. Its standard input is a socket, whose other end is conn. It inherits the environment,
-// standard output and standard error, but no other files.
-func StartAgain(name string) (pid int, conn *os.File, err error) { return StartAgainWith(name, nil) }
-
-// StartAgainWith is like StartAgain, but the process also inherits these descriptors, under the same numbers.
+// standard output, standard error and the descriptors fds, under the same numbers, but no other files.
 func StartAgainWith(name string, fds []int) (pid int, conn *os.File, err error) {
 	inheritedFiles()
 	inherited(fds).passOn()

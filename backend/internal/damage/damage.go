@@ -8,7 +8,7 @@ import (
 )
 
 // ErrPeriod means that the record beside a lock is damaged. Only Forget may remove it.
-var ErrPeriod = errors.New("the record of --once-per is damaged")
+var ErrPeriod = errors.New("the run history is damaged")
 
 // Period returns the error for the damaged period in a file, key or object. It is a final backend.ErrUnavailable.
 func Period(where string) error {

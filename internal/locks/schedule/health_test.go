@@ -123,7 +123,7 @@ func TestRunOfOldReleaseGetsItsPeriod(t *testing.T) {
 			t.Fatalf("ran %v, %v", ran, err)
 		}
 	}
-	if jobs := s.jobsAt(t, monday); len(jobs) != 1 || jobs[0].In != shortestGap(7*day) || len(jobs[0].Events) != 1 {
+	if jobs := s.jobsAt(t, monday); len(jobs) != 1 || jobs[0].In != dueAfter(7*day) || len(jobs[0].Events) != 1 {
 		t.Errorf("%+v", jobs)
 	}
 	s.mustRun(t, attempt{Options: weekly, asked: monday.Add(7 * day)})

@@ -85,7 +85,7 @@ func (rec *record) noteGap(earlier start, r request) {
 	if next.cron == "" {
 		gap.At = min(max(millisOf(next.missed), millisOf(r.From)), gap.Until-1)
 		if r.Cron == "" && !r.To.IsZero() && !earlier.To.IsZero() {
-			missed = r.From.Sub(earlier.To) >= max(shortestGap(r.Length)-summerTime(r.Length), r.Length/2)
+			missed = r.From.Sub(earlier.To) >= max(dueAfter(r.Length)-summerTime(r.Length), r.Length/2)
 		}
 	}
 	if !missed {

@@ -1,5 +1,6 @@
 // Package schedule decides whether a periodic job (dlock run --cron or --once-per) is due, and records its starts.
-// The same record lists the running steps of dlock run --token.
+// The same record holds the running steps of dlock run --token, the order of --replace and --supersede, the highest
+// --sequence, and the alarms of a check. They live in one package because they share the size limit of that record.
 package schedule
 
 import (
@@ -87,9 +88,9 @@ func lengthOf(period string) time.Duration {
 	return max(0, d)
 }
 
-// shortestGap returns the shortest time between two starts of a job without windows. It is less than the period, since
+// dueAfter returns the shortest time between two starts of a job without windows. It is less than the period, since
 // cron starts jobs with some delay.
-func shortestGap(period time.Duration) time.Duration { return period / 10 * 9 }
+func dueAfter(period time.Duration) time.Duration { return period / 10 * 9 }
 
 // clockTolerance returns how far a host's clock may be from the service's. Within it, hosts reach the windows in
 // their order.

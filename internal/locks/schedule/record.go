@@ -94,11 +94,11 @@ func decode(text []byte) (r record, err error) {
 	}
 	var head struct{ Version int }
 	if json.Unmarshal(text, &head) == nil && head.Version > version {
-		return r, backend.NewerFormat("the record of --once-per", head.Version, version)
+		return r, backend.NewerFormat("the run history", head.Version, version)
 	}
 	if r.unknown, err = stored.Unmarshal(text, &r); err != nil || r.Version == 0 {
 		return r, &backend.ServiceError{
-			Msg: "the record of --once-per is damaged; remove it with dlock forget", Kind: backend.ErrUnavailable, Err: err, Final: true,
+			Msg: "the run history is damaged; remove it with dlock forget", Kind: backend.ErrUnavailable, Err: err, Final: true,
 		}
 	}
 	return r, nil
@@ -196,7 +196,7 @@ func (r record) lifetime() time.Duration {
 // due returns when the same job may start again.
 func (s start) due() time.Time {
 	if s.To.IsZero() {
-		return s.Started.Add(shortestGap(s.Length))
+		return s.Started.Add(dueAfter(s.Length))
 	}
 	return s.To
 }
