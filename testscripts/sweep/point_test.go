@@ -142,7 +142,7 @@ func (p *point) expectFree(busyHosts ...string) {
 		var report struct {
 			Locks []struct{ Holders, Waiters []entry }
 		}
-		p.expect(json.Unmarshal([]byte(p.must("c", 0, "inspect", "--json")), &report) == nil, "inspect prints no JSON")
+		p.expect(json.Unmarshal([]byte(p.must("c", 0, "inspect", "--json", "job", "db")), &report) == nil, "inspect prints no JSON")
 		held, queued = false, false
 		for _, lock := range report.Locks {
 			held = held || slices.ContainsFunc(lock.Holders, isLeft)

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 )
 
 // scenario runs one victim on host a. By convention, host b competes with it, and host c inspects.
@@ -284,6 +285,9 @@ func forget(p *point) {
 	p.must("first", 0, p.cron("job", "-c", succeeds)...)
 	useAgain := func(a result) {
 		if a.code != 0 {
+			if strings.HasPrefix(p.url, "redlock:") { // there, forget takes the lock, and inspect hides a minority that still has it
+				time.Sleep(11 * time.Second)
+			}
 			p.must("b", 0, "forget", "job")
 		}
 		p.must("b", 3, p.cron("job", "-c", fails)...)

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	fewestPoints = 12 // at a time, however busy the machine is
+	fewestPoints = 24 // at a time, however busy the machine is
 	mostPoints   = 200
 )
 
