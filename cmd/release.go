@@ -23,7 +23,7 @@ type releaseOptions struct {
 const releaseExamples = `  dlock release deploy "$token"             release a lock that you acquired
   dlock release --force deploy              take the lock away from its holder`
 
-const releaseLong = `Release a lock taken with dlock acquire, or use --force to take any lock away
+const releaseLong = `Release a lock taken with dlock acquire, or use --force to take a lock away
 from its holder.
 
 Any steps still running under dlock run --token are stopped first. A lock taken
