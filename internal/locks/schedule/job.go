@@ -29,6 +29,7 @@ type Job struct {
 	name    string
 	request request
 	limit   time.Duration // for storing a start or its end, with all tries
+	outage  time.Duration // of the request
 	waited  func() time.Duration
 	claimed bool // the service may have stored this start
 
@@ -48,6 +49,7 @@ func Ask(b backend.Backend, req backend.Request, command []string, o Options) (*
 	return &Job{
 		store: store, inspect: b.Inspect, name: req.Name, request: o.request(req, command, time.Now()),
 		limit:  patience.Limit(patience.Finishing(req.Outage)),
+		outage: req.Outage,
 		waited: func() time.Duration { return boottime.Now().Sub(began) },
 	}, nil
 }

@@ -3,12 +3,21 @@ package schedule
 import (
 	"context"
 	"slices"
+	"time"
+
+	"github.com/dlock/dlock/internal/patience"
 )
 
 // Unstarted stores that dlock could not start the command of a periodic job, and exits with this code. The period stays
 // unused. Unstarted needs no lock. If the name is in doubt, it stores nothing unless the lock has a job already.
 func (j *Job) Unstarted(ctx context.Context, exitCode int, nameInDoubt bool) error {
-	return j.update(ctx, minorLimit, func(rec *record, r request) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	// A person who has mistyped the command should not wait long for a service that is not there.
+	unanswered := time.AfterFunc(max(patience.Reading, patience.Limit(j.outage)), func() { cancel(context.DeadlineExceeded) })
+	defer unanswered.Stop()
+	return j.update(ctx, j.limit, func(rec *record, r request) error {
+		unanswered.Stop()
 		if nameInDoubt && len(rec.group()) == 0 {
 			return nil
 		}
