@@ -30,6 +30,9 @@ func testBeside(t *testing.T, s service, url string, r release) {
 	if r.latest {
 		t.Run("new-fields", func(t *testing.T) { testNewFields(t, old, url) })
 	}
+	if r.latest && (*all || s.name == "file") {
+		t.Run("fleet", func(t *testing.T) { testMixedFleet(t, old, url) })
+	}
 	if r.latest && s.name == "redis" {
 		t.Run("old-turn", func(t *testing.T) { testOldTurn(t, old, url) })
 	}
