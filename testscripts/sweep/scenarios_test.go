@@ -284,10 +284,12 @@ func notifyRecovery(p *point) {
 func forget(p *point) {
 	p.must("first", 0, p.cron("job", "-c", succeeds)...)
 	useAgain := func(a result) {
-		if a.code != 0 {
-			if strings.HasPrefix(p.url, "redlock:") { // there, forget takes the lock, and inspect hides a minority that still has it
-				time.Sleep(11 * time.Second)
-			}
+		// Redlock forgets only on the servers that respond, and takes a short lease for that. The manual says to repeat it.
+		partial := p.hit.Load() && strings.HasPrefix(p.url, "redlock:")
+		if partial {
+			time.Sleep(10 * time.Second)
+		}
+		if a.code != 0 || partial {
 			p.must("b", 0, "forget", "job")
 		}
 		p.must("b", 3, p.cron("job", "-c", fails)...)
