@@ -53,11 +53,14 @@ func cronPeriod(t *testing.T, fields []string, late time.Duration) schedule.Peri
 	return p
 }
 
-// replayCron starts a job from July to March, with a check before each start. It returns the verdict that this deserves.
+// replayCron starts a job from May to March, with a check before each start, and returns the verdict that this deserves.
+// These months have a 1st and a 31st on a Sunday, the only days on which some of the pairs differ.
 func replayCron(t *testing.T, starts, period schedule.Period) string {
 	store, verdict := &oneRecord{}, "fine"
-	for at := time.Date(2026, 7, 1, 0, 0, 1, 0, time.UTC); at.Month() != time.April; at = at.Add(5 * time.Minute) {
-		if hour := at.Hour(); (hour%12 != 0 && hour != 2 && hour != 23) || !starts.Fits(at) {
+	for at := time.Date(2026, 5, 1, 0, 0, 1, 0, time.UTC); at.Month() != time.April; at = at.Add(5 * time.Minute) {
+		hour := at.Hour()
+		inSomePair := hour%12 == 0 || hour == 2 || hour == 23 // this only saves time
+		if !inSomePair || !starts.Fits(at) {
 			continue
 		}
 		time.Sleep(time.Until(at))

@@ -117,6 +117,7 @@ AT2 odd && DAILY j -- a⏎AT2 DAILY j -- b => warning: j: tab:1 has the same
 AT2 DAILY j -- a⏎5 2 * * * DAILY --retry-failed j -- b => warning: j: tab:1 has the same
 AT2 DAILY j -- a⏎@daily dlock run --cron @daily j -- a => warning: j: tab:1 has the same lock name with a different --cron
 AT2 DAILY j -- job >out => warning: j: >FILE
+AT2 DAILY j -- job | gzip >out => warning: j: >FILE
 AT2 cd /srv && DAILY j -- job && ping => warning: j: the command after &&
 AT2 dlock run --once-per day j -- job; ping => warning: j: the command after ;
 AT2 DAILY j -c 'job || echo failed' => warning: j: || echo
@@ -149,6 +150,7 @@ func TestLintReadsFilesAsPeopleSaveThem(t *testing.T) {
 		{strings.ReplaceAll(crontab, "\n", "\r\n"), "tab:1: warning: the file has Windows line endings"},
 		{strings.ReplaceAll(crontab, " arg\n", "\r\n"), "tab:2: error: j: the command's name ends in a carriage return"},
 		{"\ufeff" + crontab, "tab:1: warning: the file starts with a byte order mark"},
+		{crontab + "@daily dlock\u00a0run k job\n", "tab:3: warning: the line has a non-breaking space"},
 		{strings.TrimSpace(crontab), "tab:2: warning: the last line has no newline"},
 	} {
 		if _, out := lintText(c.text); !strings.Contains(out, "tab:2: error: j: cron starts") || !strings.Contains(out, c.want) {

@@ -83,17 +83,17 @@ func (s *search) inside(c syntax.Command, at position) {
 
 func (s *search) binary(c *syntax.BinaryCmd, at position) {
 	left, right := at, at
-	if c.Op == syntax.AndStmt {
-		left.followedBy = "&&"
-	}
-	s.statement(c.X, left)
 	switch c.Op {
+	case syntax.Pipe:
+		left.overwrites = at.overwrites || slices.ContainsFunc(c.Y.Redirs, s.overwritesFile)
 	case syntax.AndStmt:
+		left.followedBy = "&&"
 		right.conditional = at.conditional || !onlyCd(c.X)
 	case syntax.OrStmt:
 		right.conditional = true
 		right.fallback = true
 	}
+	s.statement(c.X, left)
 	s.statement(c.Y, right)
 }
 

@@ -116,7 +116,7 @@ func (l Linter) Check(tables ...Table) Report {
 		for line := range t.lines() {
 			c.checkLine(t, line)
 		}
-		if c.Jobs > before.Jobs || (t.Format == EitherFormat && mentionsRun().MatchString(t.Text)) {
+		if c.Jobs > before.Jobs || (t.Format == EitherFormat && runWords().MatchString(t.Text)) {
 			c.Findings = append(c.Findings, t.savingProblems()...)
 		}
 		slices.SortStableFunc(c.Findings[len(before.Findings):], func(a, b Finding) int { return cmp.Compare(a.Line, b.Line) })
@@ -125,10 +125,10 @@ func (l Linter) Check(tables ...Table) Report {
 }
 
 var (
-	// mentionsRun recognises dlock's lines where the parser cannot.
-	mentionsRun = lazyRegexp(`(^|[\s/;&|($\x60{"'])(dlock|DLOCK\w*)["'}]*\s+(-.*\s)?(run|exec)\s`)
-	plainName   = lazyRegexp(`^[\pL\pN_][\pL\pN_./-]*(:[\pL\pN_.-]+)*$`)
-	userColumn  = lazyRegexp(`^\w[\w.@-]*\s+[^\s\d&|;<>-]`)
+	// runWords recognises dlock's lines where the parser cannot.
+	runWords   = lazyRegexp(`(^|[\s/;&|($\x60{"'])(dlock|DLOCK\w*)["'}]*\s+(-.*\s)?(run|exec)\s`)
+	plainName  = lazyRegexp(`^[\pL\pN_][\pL\pN_./-]*(:[\pL\pN_.-]+)*$`)
+	userColumn = lazyRegexp(`^\w[\w.@-]*\s+[^\s\d&|;<>-]`)
 )
 
 // longestLine bounds the time and the memory for one line. Most crons stop at 1,000 bytes.
@@ -140,17 +140,14 @@ func (c *checker) checkLine(t Table, l line) {
 		return
 	}
 	j := job{at: Finding{File: t.Name, Line: l.number}, user: user, anyHost: t.Format == EitherFormat}
-	mentioned := mentionsRun().MatchString(l.schedule + " " + l.rest)
 	var err error
 	if j.starts, err = schedule.Cron(l.schedule, time.UTC, 0); err == nil || l.schedule == "@reboot" {
 		j.at.schedule = l.schedule
-	} else if mentioned && !strings.Contains(l.schedule, "~") { // cronie picks a random time
-		c.add(j, Problem{Text: "the line has no schedule that dlock understands, so it is not fully checked", Hint: "start it with five time fields, such as 0 2 * * 1-5"})
 	}
-	if len(text) > longestLine {
-		if mentioned {
-			c.add(j, Problem{Text: "the line is too long to check, and too long for most crons", Hint: "move the command into a script"})
-		}
+	if l.mentionsRun() {
+		c.add(j, l.formProblem(j.at.schedule != ""))
+	}
+	if len(l.rest) > longestLine {
 		return
 	}
 	shell := cmp.Or(l.variables["SHELL"], "/bin/sh")
@@ -164,7 +161,7 @@ func (c *checker) checkLine(t Table, l line) {
 	if script != nil {
 		_, knownShell := dialectOf(shell)
 		jobs = c.jobsAmong(callsOf(script, l.lookup, position{conditional: !knownShell}), j)
-	} else if mentioned {
+	} else if l.mentionsRun() {
 		jobs = []job{j}
 	}
 	c.Jobs += len(jobs)
@@ -177,6 +174,25 @@ func (c *checker) checkLine(t Table, l line) {
 		}
 		c.add(j, c.problemsOf(j, cut)...)
 	}
+}
+
+const noBreakSpace = "\u00a0"
+
+func (l line) mentionsRun() bool {
+	return runWords().MatchString(strings.ReplaceAll(l.schedule+" "+l.rest, noBreakSpace, " "))
+}
+
+// formProblem says why the rules may miss the mistakes of a line.
+func (l line) formProblem(validSchedule bool) Problem {
+	switch {
+	case len(l.rest) > longestLine:
+		return Problem{Text: "the line is too long to check", Hint: "move the command into a script"}
+	case strings.Contains(l.schedule+l.rest, noBreakSpace):
+		return Problem{Text: "the line has a non-breaking space, which doesn't separate words", Hint: "retype its spaces"}
+	case !validSchedule && !strings.Contains(l.schedule, "~"): // with ~, cronie picks a random time
+		return Problem{Text: "the line has no schedule that dlock understands, so it is not fully checked", Hint: "start it with five time fields, such as 0 2 * * 1-5"}
+	}
+	return Problem{}
 }
 
 // jobsAmong completes the job of a line for each call of dlock run.
