@@ -228,3 +228,23 @@ func TestRunWithoutScheduleReadsNoRecord(t *testing.T) {
 		}
 	})
 }
+
+// slowAcquire needs longer to ask for a lock than a short job needs to end.
+type slowAcquire struct{ fullBackend }
+
+func (s slowAcquire) Acquire(ctx context.Context, req backend.Request) (backend.Hold, error) {
+	time.Sleep(200 * time.Millisecond)
+	return s.fullBackend.Acquire(ctx, req)
+}
+
+func TestStartDuringAShortJobTakesNoLock(t *testing.T) {
+	withCronFleet(t, "slow", func(t *testing.T, f *cronFleet) {
+		f.link.fullBackend = slowAcquire{f.link.fullBackend}
+		p := cronPlan(t, "@daily", time.UTC)
+		go f.start(p, backend.Result{Took: 100 * time.Millisecond})
+		time.Sleep(250 * time.Millisecond)
+		if got := f.start(p, backend.Result{}); got != "sees a success" {
+			t.Errorf("it %s", got)
+		}
+	})
+}
