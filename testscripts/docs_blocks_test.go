@@ -70,7 +70,7 @@ func commandLines(language, text string) []string {
 		"sh":      `(?s)(.*)`,
 		"crontab": `(?m)^(?:@\w+|[\d*]\S*(?: +\S+){4}) +(.*)$`,
 		"ini":     `(?m)^ExecStart=(.*)$`,
-		"yaml":    `(?m)(?:run: |shell: |command: |- )(?:exec )?(dlock .*)$`,
+		"yaml":    `(?m)(?:run: |shell: |command: |validate: |- )(?:exec )?(dlock .*)$`,
 		"groovy":  `(?m)sh '(.*)'$`,
 		"make":    `(?m)^\t(.*)$`,
 	}[language])

@@ -92,6 +92,18 @@ func TestRecipeLeavesBuildHelperRunning(t *testing.T) {
 		[ $code = 3 ]`)
 }
 
+func TestRecipesRejectBrokenCrontab(t *testing.T) {
+	t.Parallel()
+	for _, recipe := range blocksBelow(t, "../docs/ci.md", "Check a crontab before you deploy it") {
+		dir := standIns(t)
+		const addBrokenLine = "echo '@daily dlock run --no-such-flag job -- work' >>app.cron\n"
+		out, err := shell(dir, dir, addBrokenLine+withServices(t, dir, recipe)).CombinedOutput()
+		if err == nil || !strings.Contains(string(out), "1 error") {
+			t.Errorf("%v\n%s%s", err, recipe, out)
+		}
+	}
+}
+
 func TestInstallPageNamesGoVersion(t *testing.T) {
 	want := printed(t, "../go.mod", `(?m)^go (\S+)`)
 	got := submatches(read(t, "../docs/install.md"), `Go (\S+) or later`)

@@ -77,6 +77,8 @@ func withServices(t *testing.T, dir, text string) string {
 		{"mysql://dlock@db.example/locks?defaults-file=/etc/dlock/my.cnf", func() string { return mysqlDatabase("mode=table")(t)("", 1) }},
 		{"postgres://dlock@db.example:5432/locks", func() string { return postgresDatabase(t)("", 1) }},
 		{"{0}", func() string { return "deploy" }},
+		{"--strict %s", func() string { return "--strict deploy/crontab" }},
+		{"deploy/crontab", func() string { return savedCrontab(t, dir) }},
 		{"make build", func() string { return copyProgram }}, // .ci/run builds it
 		{"sudo install dlock /usr/bin/dlock", func() string { return copyProgram + "; install dlock installed; ./installed version" }},
 		{"sudo mkdir -p /etc/dlock", func() string { return "unset DLOCK_BACKEND; export DLOCK_BACKEND_FILE=" + machineFile }},
@@ -98,6 +100,17 @@ func withServices(t *testing.T, dir, text string) string {
 		}
 	}
 	return withSystemPaths(t, dir, runNumber.ReplaceAllString(text, "42"))
+}
+
+// savedCrontab writes the first crontab of the manual into dir, and returns the file's name.
+func savedCrontab(t *testing.T, dir string) string {
+	t.Helper()
+	const name = "app.cron"
+	crontab := blockBelow(t, "../docs/cron.md", "Run a job on one of several hosts")
+	if err := os.WriteFile(filepath.Join(dir, name), []byte(crontab), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	return name
 }
 
 // machineFile names the lock service of a host.
