@@ -218,6 +218,9 @@ func (e expression) span() time.Duration {
 	if bits.OnesCount64(uint64(e.days)) == 31 && bits.OnesCount64(uint64(e.months)) == 12 {
 		return 2 * 7 * day
 	}
+	if bits.OnesCount64(uint64(e.weekdays)) == 7 { // only leap years matter
+		return 2 * 4 * 366 * day
+	}
 	return horizon
 }
 

@@ -24,8 +24,12 @@ func (p Period) StartedAt(starts Period) Mismatch {
 		isDue, hasStarts bool
 	}
 	outcomes := map[kindOfDay]replay{}
+	span := p.cron.span()
+	if starts.cron.span() != span {
+		span = horizon
+	}
 	var r replay
-	for midnight := time.Duration(0); midnight < max(p.cron.span(), starts.cron.span()); midnight += day {
+	for midnight := time.Duration(0); midnight < span; midnight += day {
 		date := firstDay.Add(midnight)
 		today := kindOfDay{r, p.cron.hasDay(date), starts.cron.hasDay(date)}
 		if !today.isDue && !today.hasStarts {
