@@ -13,6 +13,8 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/redis/go-redis/v9/logging"
+
 	"github.com/dlock/dlock/internal/integration"
 )
 
@@ -26,6 +28,7 @@ var (
 // instead of -parallel.
 func TestEachRequest(t *testing.T) {
 	integration.Needs(t, "servers and namespaces")
+	logging.Disable() // go-redis would log each refused connection while its server starts
 	names := chosenServices(t)
 	dlock := *program
 	if dlock == "" {
