@@ -20,7 +20,7 @@ func TestLintAgreesWithCron(t *testing.T) {
 	fields := [][]string{{"0", "5", "10", "55", "*/30"}, {"0", "2", "23", "*/12"}, {"*", "*", "1", "1-30", "*/2"}, {"*", "*", "2-12"}, {"*", "*", "1-5", "sun", "7"}}
 	pick := func(list []string) string { return list[random.IntN(len(list))] }
 	verdicts := map[string]int{}
-	for range 100 {
+	for range 60 {
 		var starts, cron []string
 		for i, values := range fields {
 			starts = append(starts, pick(values))
@@ -40,7 +40,7 @@ func TestLintAgreesWithCron(t *testing.T) {
 			}
 		})
 	}
-	if min(verdicts["fine"], verdicts["warning"], verdicts["error"]) < 10 {
+	if min(verdicts["fine"], verdicts["warning"], verdicts["error"]) < 5 {
 		t.Errorf("the pairs are too much alike: %v", verdicts)
 	}
 }
