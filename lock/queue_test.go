@@ -276,7 +276,7 @@ func TestCrowdOutlastsAnOutageAfterAnAnswer(t *testing.T) {
 		time.Sleep(time.Minute)
 		c.start(t.Context(), crowdSize, writer, c.wants())
 		c.down.Store(true)
-		cancel() // so the next ones begin to ask during the outage
+		cancel()                     // so the next ones begin to ask during the outage
 		time.Sleep(90 * time.Second) // without the earlier answer, they would give up after a minute
 		c.down.Store(false)
 		c.release(holder)
