@@ -15,7 +15,7 @@ func (a *app) watchCleanup(service *locks.Service) (hurry context.Context, finis
 	return hurry, func() {
 		defer stop()
 		for _, req := range service.AwaitCleanup(hurry) {
-			release := "release --force --now" // safe, because nothing runs under this token
+			release := "release --force --now --yes" // safe, because nothing runs under this token
 			if req.Detached {
 				release = "release"
 			}

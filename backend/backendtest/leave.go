@@ -15,7 +15,7 @@ import (
 // crowdSize is more than twice the number of waiters in a row of PostgreSQL, so that most are in its overflow.
 const crowdSize = 20
 
-// leaveLimit is how long a waiter tries to leave the queue. After that, its entry may stay until it expires.
+// leaveLimit is how long a direct user of a backend tries to leave the queue. After that, its entry may stay until it expires.
 const leaveLimit = time.Second
 
 // waitersLeaveTogether cancels a crowd at three moments. Each waiter has its own client, as a process has.
