@@ -49,6 +49,8 @@ var wallClockFiles = map[string]string{
 	"../internal/locks/schedule/notes.go":             "the history of periodic jobs",
 	"../internal/locks/schedule/window.go":            "calendar periods",
 	"../cmd/internal/alarm/ledger.go":                 "the times of alarms and reminders",
+	"../cmd/internal/alarm/quiet.go":                  "the times of alarms and reminders",
+	"../internal/locks/schedule/watch.go":             "the starts of periodic jobs",
 	"../cmd/internal/show/status/prometheus.go":       "times to show",
 	"../internal/locks/acquire/unordered.go":          "which run with --replace is newer, on a service without a queue",
 }
