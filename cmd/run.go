@@ -25,7 +25,7 @@ const runExamples = `  dlock run nightly -- ./backup.sh          wait for the lo
   # In each host's crontab: one run per weekday, and an alarm if it fails.
   DLOCK_BACKEND_FILE=/etc/dlock/backend
   0 2 * * 1-5  dlock run --cron '0 2 * * 1-5' --max-run 2h --log $HOME/nightly.log nightly -- /usr/local/bin/backup.sh
-  */5 * * * *  dlock inspect --check --notify https://ntfy.example/ops`
+  */5 * * * *  dlock inspect --check --lint --notify https://ntfy.example/ops`
 
 const runLong = `Take the lock NAME, run COMMAND, and release the lock. If the lock is lost,
 dlock stops COMMAND before anyone else can get it.
