@@ -9,6 +9,7 @@ import (
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/relay"
 	"github.com/dlock/dlock/backend/backendtest/zktest"
+	"github.com/dlock/dlock/backend/internal/testhelp/fullrun"
 )
 
 // longTTL makes the client library stay with a silent server for 40 s.
@@ -69,6 +70,24 @@ func TestHolderLeavesASilentServerBehindALoadBalancer(t *testing.T) {
 		host = relay.New(t, server.Addr())
 		balancer.Route(host.Addr())
 		renewsSoon(t, h)
+	}
+	backendtest.MustRelease(t, h)
+}
+
+func TestWaiterLeavesASilentConnection(t *testing.T) {
+	t.Parallel()
+	server := zktest.Start(t)
+	holder := backendtest.MustAcquire(t, dial(t, server.URL()+"/x"), exclusive(longTTL))
+	host := relay.New(t, server.Addr())
+	balancer := relay.New(t, host.Addr())
+	w := backendtest.Wait(t, dial(t, "zk://"+balancer.Addr()+"/x"), exclusive(longTTL))
+	balancer.Route(server.Addr())
+	host.Hole()
+	began := time.Now()
+	backendtest.MustRelease(t, holder)
+	h := w.Hold(t)
+	if took := time.Since(began); fullrun.Active() && took > longTTL/2 {
+		t.Errorf("the waiter stayed on its connection for %v", took)
 	}
 	backendtest.MustRelease(t, h)
 }

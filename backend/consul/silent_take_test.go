@@ -1,0 +1,15 @@
+package consul_test
+
+import (
+	"testing"
+
+	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/backend/backendtest/consultest"
+	"github.com/dlock/dlock/backend/internal/testhelp/silencetest"
+)
+
+func TestSilentTakeLeavesNoLock(t *testing.T) {
+	t.Parallel()
+	server := consultest.Start(t)
+	silencetest.Run(t, server.Addr(), func(addr string) backend.Backend { return open(t, "consul://"+addr+"/x", "") })
+}

@@ -1,0 +1,27 @@
+package mysql
+
+import (
+	"context"
+	"testing"
+
+	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/backend/backendtest/mysqltest"
+	"github.com/dlock/dlock/backend/internal/testhelp/silencetest"
+)
+
+func TestSilentTakeLeavesNoLock(t *testing.T) {
+	t.Parallel()
+	server := mysqltest.Start(t)
+	silencetest.Run(t, server.Addr(), func(addr string) backend.Backend {
+		b := use(t, through(addr, ""))
+		// Otherwise the server usually closes the silent connection just before the late take arrives.
+		err := b.with(t.Context(), func(ctx context.Context, s *session) error {
+			_, err := s.exec(ctx, "SET wait_timeout = 600")
+			return err
+		})
+		if err != nil {
+			t.Logf("the connection keeps its usual timeout: %v", err)
+		}
+		return b
+	})
+}
