@@ -607,7 +607,8 @@ func TestClockSetBackAfterAGap(t *testing.T) {
 	allGetIn(t, b, 1, defaultTTL, func() { client.HSet(t.Context(), keys[keyState], "gap", time.Now().Add(time.Hour).UnixMilli()) })
 }
 
-// TestWaitersWhoseSubscriptionsAreKilled kills all subscriptions again and again.
+// TestWaitersWhoseSubscriptionsAreKilled kills all subscriptions again and again. The intervals vary, because a fixed one
+// can hit each retry of a waiter, which then concludes that the server has no pub/sub.
 func TestWaitersWhoseSubscriptionsAreKilled(t *testing.T) {
 	t.Parallel()
 	s := redistest.Start(t)
@@ -619,7 +620,7 @@ func TestWaitersWhoseSubscriptionsAreKilled(t *testing.T) {
 			select {
 			case <-stop:
 				return
-			case <-time.After(200 * time.Millisecond):
+			case <-time.After(200*time.Millisecond + rand.N(200*time.Millisecond)):
 				client.ClientKillByFilter(t.Context(), "type", "pubsub")
 			}
 		}
@@ -675,11 +676,21 @@ func allGetIn(t *testing.T, b backend.Backend, n int, ttl time.Duration, work fu
 	}
 	turns := make(chan turn, n)
 	for i := range n {
+		req := leaseOf("job", backendtest.Exclusive, ttl)
+		req.Owner.Reason = req.Token
 		go func() {
-			h, err := b.Acquire(t.Context(), leaseOf("job", backendtest.Exclusive, ttl))
+			h, err := b.Acquire(t.Context(), req)
 			turns <- turn{i, h, err}
 		}()
-		backendtest.Eventually(t, "it is in line", func() bool { return len(backendtest.InspectOne(t, b, "job").Waiters) == i+1 })
+		// Waiters are listed only while they are subscribed, so there may be no moment at which all of them are.
+		isThisOne := func(w backend.Waiter) bool { return w.Owner.Reason == req.Token }
+		backendtest.Eventually(t, "it is in line", func() bool {
+			if len(turns) > 0 {
+				early := <-turns
+				t.Fatalf("waiter %d has stopped waiting: %v", early.waiter, early.err)
+			}
+			return slices.ContainsFunc(backendtest.InspectOne(t, b, "job").Waiters, isThisOne)
+		})
 	}
 	work()
 	backendtest.MustRelease(t, first)
