@@ -38,7 +38,7 @@ var signs = sync.OnceValue(func() []sign {
 
 // frame matches the usual lines of a stack trace, and lines that only underline or close another.
 var frame = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`^\s+(at |from \S+:\d|File "|\.\.\. \d|\S+:\d+( \+0x|: ?in |$))|^#\d+ (\S+\(\d+\):|\{)|^[\w/-]+\.\S+\([^"']*\)$|^[\s^~|}]+$`)
+	return regexp.MustCompile(`^\s+(at (\S+$|.*[(:<])|from \S+:\d|File "|\.\.\. \d|\S+:\d+( \+0x|: ?in |$))|^#\d+ (\S+\(\d+\):|\{)|^[\w/-]+\.\S+\([^"']*\)$|^[\s^~|}]+$`)
 })
 
 func score(line string) (total int) {

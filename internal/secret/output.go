@@ -29,11 +29,12 @@ type rule struct {
 
 // urlRules shorten all URLs, because a key can have any name, or be part of the path.
 var urlRules = sync.OnceValue(func() []rule {
-	const rest = `(?:="\w|[^\s"])*[^\s"'’)\]>.,:;]` // of a URL, without the punctuation after it
+	const rest = `(?:="[^\s,}]|[^\s"])*[^\s"'’)\]>.,:;]` // of a URL, without the punctuation after it
 	return []rule{
 		{regexp.MustCompile(`:\\/\\/`), "://"},                     // as escaped in JSON
 		{regexp.MustCompile(`://[^\s/]*:[^\s/]*/\S*@\S*`), "://…"}, // a slash in the password hides where the host begins
 		{regexp.MustCompile(`://[^\s/]*[?#;]\S*@\S*`), "://…"},     // and so does an @ in the query
+		{regexp.MustCompile(`://[^\s/]*[",=][^\s/]*@\S*`), "://…"}, // or in a setting that follows the URL
 		{regexp.MustCompile(`://[^\s/]*@`), "://"},
 		{regexp.MustCompile(`(://[^\s/?#;"\\]+)[/?#;\\]` + rest), "$1/…"},
 		{regexp.MustCompile(`(?i)(\burl: |> (GET|POST|PUT) )/` + rest), "$1/…"}, // HTTP clients print the path apart from the host
@@ -57,7 +58,7 @@ var (
 	// assignment matches a secret in a variable, an option, JSON or an HTTP header. A colon counts only between quotes, since
 	// errors such as "cannot open 'token': Permission denied" have one.
 	assignment = lazily(`(?i)((passw(or)?d|passphrase|secret|token|credential)\w*|(pass|pwd?|auth|(api|[_-])key)([_\d]\w*)?)` +
-		`(["']?\s*=|\\?["']\s*:\s*\\?["'])|authorization["']?:`)
+		`(["']?\s*=|\\?["']\s*:\s*\\?["'])|authorization["']?:|password: ['"]|:\S+@tcp\(`)
 
 	// option matches a command-line option that is followed by a secret.
 	option = lazily(`(?i)--[\w-]*(password|passphrase|token|secret|(api|access|secret)-?key) \S|--pass \S|` +
@@ -65,8 +66,8 @@ var (
 		`(?-i:(?i:mysql|mariadb).*\s["']?-p\S|(args: \[.*[\s']|^\s+')-p\S{4}|\b(sshpass|mongo\w*|login)\b["']?( .*)? -p ?\S|(redis|valkey)-cli.*\s-a \S)`)
 
 	// harmless matches settings that only sound like secrets.
-	harmless = lazily(`(?i)page_?token=|PasswordAuthentication=`)
+	harmless = lazily(`(?i)page_?token=|PasswordAuthentication=|--no-password\s|--[\w-]+ (is|option|flag|must|requires?)\s`)
 
 	// argumentList matches a line with a list such as ['mysqldump', '-u', 'ann'], and captures what surrounds the arguments.
-	argumentList = lazily(`^(.*?\[ ?["'][\w./][\w./-]*["']),.*(\].*)$`)
+	argumentList = lazily(`^(.*?\[ ?["'][\w./][\w./-]*["']),(?: ?(?:'[^']*'|"[^"]*"|[^'"\]]))*(\].*)$`)
 )
