@@ -107,11 +107,16 @@ func (r *cronRun) validate(flags flagSet) (run lint.Run) {
 		}
 		return run
 	}
+	if lint.Known(o.command[0]) && mistakes.NeedsShell(o.command[0]) {
+		run.Rejected = lint.Problem{Text: "the command is shell code, so dlock won't find it", Hint: mistakes.UseShellHint}
+		return run
+	}
 	run.Command = o.command
 	run.Place, run.PerUser = r.place(a.settings)
 	run.Periodic = o.oncePer.set()
 	run.RetryFailed = o.oncePer.options.RetryFailed
 	run.Quiet = a.ui.Quiet
+	run.QuietUnknown = !r.knows("quiet")
 	run.SkipFails = o.skippedCode != 0 || r.lacks("skipped-exit-code")
 	run.LateUnknown = r.lacks("max-late", "wait")
 	if !r.lacks("cron") {
@@ -155,6 +160,12 @@ func (r *cronRun) place(s settings) (place string, perUser bool) {
 			return "", false
 		}
 		service, perUser = file, false
+	}
+	if strings.HasPrefix(service.value, "postgres") { // these fill the gaps of its URL
+		for _, name := range []string{"PGHOST", "PGPORT", "PGDATABASE", "PGSERVICE"} {
+			value, _ := r.variables(name)
+			service.value += " " + value
+		}
 	}
 	return fmt.Sprintf("%q %q %t", service.value, namespace.value, namespace.by == notGiven), perUser
 }

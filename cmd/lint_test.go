@@ -96,6 +96,16 @@ AT2 DAILY j -c 'date +%F' => tab:1: error: cron cuts the command off at %, which
 AT2 sleep $((RANDOM % 9)); DAILY j -- job => error: cron cuts
 AT2 app DAILY j -- job >>${HOME}/$(date +%F) => error: cron cuts
 AT2 DAILY --log %F.log j -- job => and cron cuts
+AT2 date +%F >>log; DAILY j -- job => warning: cron cuts the command off at %, before
+AT2 * DAILY j -- job => warning: the line has more than five
+AT2 DAILY j -- job \ => warning: the line ends in a backslash
+AT2 DAILY j -- A=b job => error: j: the command is shell code
+AT2 DAILY j -- 'job now' => error: j: the command is shell code
+AT2 DAILY j -- cd /srv => error: j: the command is shell code
+AT2 DAILY j -- 'my jobs/a=b' => 1 job
+@hourly export DLOCK_QUIET=1; DAILY j -- job => warning: j: cron starts
+DLOCK_QUIET=1⏎@hourly bash -c "DAILY j -- job" => warning: j: cron starts
+AT2 PGDATABASE=a DAILY -b postgres:// j -- a⏎AT2 PGDATABASE=b DAILY -b postgres:// j -- b => 2 jobs
 AT2 DAILY j -- job && => error: the line has a shell syntax error
 AT2 DAILY j -- job $((a b)) => warning: the line may have
 AT2 DAILY j -- diff <(a) <(b) => error: the line uses bash syntax

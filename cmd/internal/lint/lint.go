@@ -30,10 +30,11 @@ type Run struct {
 	PerUser bool   // the same Place may mean other locks for another user
 	Command []string
 
-	Periodic    bool
-	Cron        string
-	Period      schedule.Period // of Cron
-	LateUnknown bool            // Period lacks --max-late or --wait
+	Periodic     bool
+	Cron         string
+	Period       schedule.Period // of Cron
+	LateUnknown  bool            // Period lacks --max-late or --wait
+	QuietUnknown bool            // DLOCK_QUIET is only known at run time
 
 	RetryFailed, Quiet bool
 	SkipFails          bool // a skipped start has its own exit code
@@ -168,7 +169,12 @@ func (c *checker) checkLine(t Table, l line) {
 	if broken != nil && len(jobs) > 0 {
 		c.add(j, broken.problem("the line", "set SHELL=/bin/bash above it", cut))
 	}
+	if cut && len(jobs) == 0 && l.mentionsRun() && !runWords().MatchString(command) {
+		c.add(j, Problem{Text: cutText + ", before it gets to dlock", Hint: cutHint})
+	}
+	maySetQuiet := l.variables["DLOCK_QUIET"] != "" || strings.Contains(l.rest, "DLOCK_QUIET")
 	for _, j := range jobs {
+		j.Quiet = j.Quiet || (j.QuietUnknown && maySetQuiet)
 		if l.endsInCR && len(j.Command) == 1 && strings.HasSuffix(text, "-- "+j.Command[0]) {
 			c.add(j, Problem{"the command's name ends in a carriage return, so it won't be found", lineEndHint, badSyntax})
 		}
@@ -189,6 +195,10 @@ func (l line) formProblem(validSchedule bool) Problem {
 		return Problem{Text: "the line is too long to check", Hint: "move the command into a script"}
 	case strings.Contains(l.schedule+l.rest, noBreakSpace):
 		return Problem{Text: "the line has a non-breaking space, which doesn't separate words", Hint: "retype its spaces"}
+	case strings.HasPrefix(l.rest, "*"):
+		return Problem{Text: "the line has more than five time fields, which most crons don't support", Hint: "leave out seconds and years"}
+	case strings.HasSuffix(l.rest, ` \`):
+		return Problem{Text: "the line ends in a backslash, but most crons don't continue lines", Hint: "put the whole job on one line"}
 	case !validSchedule && !strings.Contains(l.schedule, "~"): // with ~, cronie picks a random time
 		return Problem{Text: "the line has no schedule that dlock understands, so it is not fully checked", Hint: "start it with five time fields, such as 0 2 * * 1-5"}
 	}

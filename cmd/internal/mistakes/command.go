@@ -20,6 +20,17 @@ const shellWords = "cd source . export unset set eval exec exit alias umask ulim
 // ShellCommandHint is the remedy for a -c before the lock name.
 const ShellCommandHint = "write -c after the lock name: dlock run NAME -c 'SHELL COMMAND'"
 
+// UseShellHint is the remedy for shell code without -c.
+const UseShellHint = "to run a shell command, use -c: dlock run NAME -c 'SHELL COMMAND'"
+
+// NeedsShell reports whether the first word of a command is shell code, without looking at any file.
+func NeedsShell(command string) bool {
+	beforeSlash, _, _ := strings.Cut(command, "/")
+	isPath := beforeSlash != command                                                          // a path may contain spaces
+	isBuiltin := slices.Contains(strings.Fields(shellWords), command) && command != "command" // some systems have that program
+	return isBuiltin || strings.Contains(beforeSlash, "=") || (!isPath && strings.Contains(command, " "))
+}
+
 // Run has the arguments of dlock run.
 type Run struct {
 	Name      string
@@ -47,10 +58,7 @@ func (r Run) WarnMissingName(u *ui.Printer) {
 // NotFound turns "command not found" into advice for frequent mistakes: a missing lock name or --backend, flags
 // after the name, and a shell command without -c.
 func (r Run) NotFound(start *runner.StartError) *Error {
-	const (
-		form     = "usage: dlock run [flags] NAME -- COMMAND"
-		useShell = "to run a shell command, use -c: dlock run NAME -c 'SHELL COMMAND'"
-	)
+	const form = "usage: dlock run [flags] NAME -- COMMAND"
 	e, command := &Error{Code: start.Code, Msg: start.Error(), Hint: StartHint(start)}, r.Command[0]
 	_, nameIsUnit := joinDuration("2", r.Name) // as in "--max-run 2 hours", of which WarnMisread has warned
 	e.NameInDoubt = nameIsUnit && !r.Named
@@ -77,11 +85,11 @@ func (r Run) NotFound(start *runner.StartError) *Error {
 			e.NameInDoubt = true
 		}
 	case assigns && !strings.ContainsAny(variable, "/ \t\n"):
-		e.Msg, e.Hint = fmt.Sprintf("%q: command not found", variable+"=…"), useShell // the value may be a password
+		e.Msg, e.Hint = fmt.Sprintf("%q: command not found", variable+"=…"), UseShellHint // the value may be a password
 	case strings.ContainsAny(command, " \t\n") && e.Hint == "":
-		e.Msg, e.Hint = fmt.Sprintf("%q: command not found", strings.Fields(command + " …")[0]+" …"), useShell // the other words may contain a password
+		e.Msg, e.Hint = fmt.Sprintf("%q: command not found", strings.Fields(command + " …")[0]+" …"), UseShellHint // the other words may contain a password
 	case slices.Contains(strings.Fields(shellWords), command):
-		e.Hint = useShell
+		e.Hint = UseShellHint
 	case e.Hint != "":
 	case nameIsProgram:
 		e.Hint = fmt.Sprintf("%q was taken as the lock name; is that missing? %s", r.Name, form)
