@@ -74,10 +74,12 @@ func TestRecipeHoldsBuildsBackAfterRollback(t *testing.T) {
 	const page = "../docs/ci.md"
 	dir := standInsThatRun(t, `echo "${2:-v$CI_PIPELINE_ID}" >>deployed`)
 	build := strings.TrimSpace(blockBelow(t, page, "Deploy only the newest version"))
-	impatient := "CI_PIPELINE_ID=43; " + strings.Replace(build, "dlock run", "dlock run --wait 0.5", 1)
-	rollback := meanwhile(t, blockBelow(t, page, "Roll back"), expectBusy(impatient))
-	paste(t, dir, dir, build+"\n"+rollback+"CI_PIPELINE_ID=44; "+build)
-	if got := read(t, filepath.Join(dir, "deployed")); got != "v42\nv41\nv44\n" {
+	heldBack := "CI_PIPELINE_ID=43; " + build + ` &
+		until dlock inspect --json deploy-production | grep -q "\"pid\": $!,"; do kill -0 $!; sleep 0.1; done
+		echo resumed >>deployed`
+	rollback := meanwhile(t, blockBelow(t, page, "Roll back"), heldBack)
+	paste(t, dir, dir, build+"\n"+rollback+"wait $!")
+	if got := read(t, filepath.Join(dir, "deployed")); got != "v42\nv41\nresumed\nv43\n" {
 		t.Errorf("deployed %q", got)
 	}
 }
