@@ -52,6 +52,8 @@ func testBeside(t *testing.T, s service, url string, r release) {
 			tests["queue"] = meeting.queue
 		}
 	}
+	// On MySQL, this adds a column to the table of 0.1.0, which can refuse a new name while that happens.
+	host{t, today, url}.want(0, "run", "probe-today", "true")
 	var running sync.WaitGroup
 	defer running.Wait()
 	for order, programs := range map[string][2]string{"old-new": {old, today}, "new-old": {today, old}} {
