@@ -19,6 +19,7 @@ import (
 
 	"github.com/dlock/dlock/backend/backendtest/etcdtest"
 	"github.com/dlock/dlock/backend/backendtest/s3test"
+	"github.com/dlock/dlock/internal/integration"
 )
 
 const (
@@ -182,7 +183,7 @@ func newMeter(b *testing.B, serviceURL, addr string) *meter {
 			m.puts.Add(1)
 		}
 		time.Sleep(fleetRoundTrip / 2)
-		forward.ServeHTTP(w, r)
+		integration.Buffered(forward).ServeHTTP(w, r)
 	}))
 	b.Cleanup(proxy.Close)
 	m.url = strings.Replace(serviceURL, addr, proxy.Listener.Addr().String(), 1)

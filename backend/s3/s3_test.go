@@ -22,6 +22,7 @@ import (
 	"github.com/dlock/dlock/backend/backendtest/s3test"
 	"github.com/dlock/dlock/backend/record"
 	"github.com/dlock/dlock/internal/boottime"
+	"github.com/dlock/dlock/internal/integration"
 )
 
 func TestConformance(t *testing.T) {
@@ -167,7 +168,7 @@ func proxy(t *testing.T, server *s3test.Server, transport http.RoundTripper, cha
 		},
 		ModifyResponse: func(r *http.Response) error { change(r); return nil },
 	}
-	l := httptest.NewServer(pass)
+	l := httptest.NewServer(integration.Buffered(pass))
 	t.Cleanup(l.Close)
 	return strings.Replace(server.URL("x"), server.Addr(), strings.TrimPrefix(l.URL, "http://"), 1)
 }

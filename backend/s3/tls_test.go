@@ -12,6 +12,7 @@ import (
 
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/s3test"
+	"github.com/dlock/dlock/internal/integration"
 )
 
 // A proxy ends TLS in front of a real store, which checks the signatures.
@@ -19,7 +20,7 @@ func TestVersionsTLS(t *testing.T) {
 	t.Parallel()
 	server := s3test.Start(t)
 	plain := &url.URL{Scheme: "http", Host: server.Addr()}
-	proxy := httptest.NewTLSServer(httputil.NewSingleHostReverseProxy(plain))
+	proxy := httptest.NewTLSServer(integration.Buffered(httputil.NewSingleHostReverseProxy(plain)))
 	t.Cleanup(proxy.Close)
 	ca := filepath.Join(t.TempDir(), "ca.pem")
 	if err := os.WriteFile(ca, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: proxy.Certificate().Raw}), 0o600); err != nil {

@@ -19,6 +19,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/consul/api"
+
+	"github.com/dlock/dlock/internal/integration"
 )
 
 // StartSecured starts a server that lets nobody do anything without an ACL token; the
@@ -65,7 +67,9 @@ func front(
 ) string {
 	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: s.Addr()})
 	proxy.Transport = &http.Transport{MaxIdleConnsPerHost: 1000}
-	l := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { pass(proxy, w, r) }))
+	l := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		pass(integration.Buffered(proxy), w, r)
+	}))
 	l.Config.ConnState = func(c net.Conn, state http.ConnState) {
 		if state == http.StateNew && full.Load() {
 			c.Close()
@@ -73,6 +77,7 @@ func front(
 	}
 	l.Start()
 	t.Cleanup(func() {
+		full.Store(true) // or a lock that a failed test still holds would reconnect, and Close would wait for its watch
 		l.CloseClientConnections()
 		l.Close()
 	})
