@@ -94,10 +94,17 @@ func (r *cronRun) validate(flags flagSet) (run lint.Run) {
 	a := app{ui: &ui.Printer{Out: io.Discard}, settings: settings{env: r.knownVariable}}
 	err := a.loadSettings(flags)
 	if err := cmp.Or(err, o.validate(a.settings, args), r.checkService(a.settings)); err != nil {
-		if len(args) < 2 || (args[1] != "--" && args[1] != "-c") {
+		if len(args) < 2 || !precedesCommand(args[1]) {
 			run.Name = "" // it may be a stray value
 		}
 		run.Rejected = usageProblem(err)
+		return run
+	}
+	if flagAsName := flagBecameName(args); flagAsName || mistakes.HasTypographicDash(o.command[0]) {
+		if flagAsName {
+			run.Name = ""
+		}
+		run.Rejected = lint.Problem{Text: "a typographic dash makes dlock run the wrong command", Hint: mistakes.DashHint}
 		return run
 	}
 	if strings.HasPrefix(o.command[0], "-") {
@@ -124,6 +131,13 @@ func (r *cronRun) validate(flags flagSet) (run lint.Run) {
 		run.Period = o.oncePer.options.Period
 	}
 	return run
+}
+
+func precedesCommand(arg string) bool { return arg == "--" || arg == "-c" }
+
+// flagBecameName reports whether the first argument only looks like a flag, and the intended lock name comes later.
+func flagBecameName(args []string) bool {
+	return slices.IndexFunc(args, precedesCommand) > 1 && mistakes.HasTypographicDash(args[0])
 }
 
 // knows reports whether a setting is known, whether it comes from its flag or from its variable.

@@ -99,6 +99,11 @@ AT2 DAILY --log %F.log j -- job => and cron cuts
 AT2 date +%F >>log; DAILY j -- job => warning: cron cuts the command off at %, before
 AT2 * DAILY j -- job => warning: the line has more than five
 AT2 DAILY j -- job \ => warning: the line ends in a backslash
+AT2 DAILY j — job => error: j: a typographic dash
+AT2 DAILY j –c 'job now' => error: j: a typographic dash
+AT2 DAILY —no-wait j -- job => error: a typographic dash
+AT2 dlock run –cron '0 2 * * *' j -c job => error: a typographic dash
+AT2 DAILY –j -- job — -- x => 1 job
 AT2 DAILY j -- A=b job => error: j: the command is shell code
 AT2 DAILY j -- 'job now' => error: j: the command is shell code
 AT2 DAILY j -- cd /srv => error: j: the command is shell code

@@ -33,9 +33,9 @@ func WarnMisread(u *ui.Printer, c *cobra.Command, line, args []string) {
 	for _, name := range args {
 		switch {
 		case c.Flags().Changed("path"): // there is no name
-		case hasTypographicDash(name):
+		case HasTypographicDash(name):
 			u.Warn(name, "this was taken as a lock name, and not as a flag")
-			u.FollowUp(dashHint)
+			u.FollowUp(DashHint)
 		case strings.TrimSpace(name) != name && (c.Name() == "run" || u.ForPeople()):
 			u.Warn("", "the lock name %q begins or ends with a space, so it is not the same lock as %q", name, strings.TrimSpace(name))
 		case strings.Contains(name, "*") && (c.Name() == "inspect" || c.Name() == "forget"):

@@ -72,8 +72,8 @@ func (r Run) NotFound(start *runner.StartError) *Error {
 		e.Msg = `"": command not found`
 	case command == "-c":
 		e.Hint = "leave out the -- before -c: dlock run NAME -c 'SHELL COMMAND'"
-	case hasTypographicDash(command) || hasTypographicDash(r.Name):
-		e.Hint = dashHint
+	case HasTypographicDash(command) || HasTypographicDash(r.Name):
+		e.Hint = DashHint
 		e.NameInDoubt = true
 	case nameIsProgram && strings.Contains(r.Name, "/"):
 		e.Hint = "the lock name comes first: dlock run NAME -- " + text.ShellQuote(r.Name) + " [ARG…]"

@@ -62,8 +62,8 @@ func subcommandHint(root *cobra.Command, word string, rest []string) string {
 	}
 	near := root.SuggestionsFor(word)
 	switch isPath := strings.Contains(word, "/"); {
-	case hasTypographicDash(word):
-		return dashHint
+	case HasTypographicDash(word):
+		return DashHint
 	case strings.Contains(word, "://"):
 		return backendHint
 	case isPath && !IsProgram(word) && len(rest) > 0:
@@ -84,10 +84,11 @@ func IsProgram(word string) bool {
 	return err == nil
 }
 
-const dashHint = `this looks like a dash from a word processor; type "-" or "--" in its place`
+// DashHint explains a word for which HasTypographicDash is true.
+const DashHint = `this looks like a dash from a word processor; type "-" or "--" in its place`
 
-// hasTypographicDash reports whether a word begins with a character that only looks like the hyphen of a flag.
-func hasTypographicDash(word string) bool {
+// HasTypographicDash reports whether a word begins with a character that only looks like the hyphen of a flag.
+func HasTypographicDash(word string) bool {
 	return strings.IndexFunc(word, func(r rune) bool { return r != '-' && unicode.Is(unicode.Dash, r) }) == 0
 }
 
