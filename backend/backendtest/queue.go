@@ -214,12 +214,16 @@ func NewCrowd(t testing.TB, open func() backend.Backend, req backend.Request, n 
 	exclusive.TTL = time.Hour // nobody renews it while the queue fills
 	h := MustAcquire(t, first, exclusive)
 	c := &Crowd{entered: make(chan time.Time, n), left: make(chan time.Time, n)}
-	for range n {
+	// Joining may read the whole queue. If all did that at once, they would time each other out on a busy machine.
+	const joinTogether = 10
+	for started := 1; started <= n; started++ {
 		b, req := client(), req
 		req.Token = uuid.NewString()
 		c.all.Go(func() { c.wait(t, b, req, hold) })
+		if started%joinTogether == 0 || started == n {
+			Eventually(t, "all wait in the queue", func() bool { return len(InspectOne(t, first, req.Name).Waiters) == started })
+		}
 	}
-	Eventually(t, "all wait in the queue", func() bool { return len(InspectOne(t, first, req.Name).Waiters) == n })
 	return c, h
 }
 
