@@ -186,7 +186,12 @@ func TestConnectionsAreBounded(t *testing.T) {
 		var renewals sync.WaitGroup
 		for _, h := range holds {
 			renewals.Go(func() {
-				if _, err := h.Renew(s.Context()); err != nil {
+				var err error
+				backendtest.Poll(backendtest.Patience, func() bool { // like a holder, since Redlock gives each try only 2 s
+					_, err = h.Renew(s.Context())
+					return !backend.Retryable(err)
+				})
+				if err != nil {
 					s.Errorf("renewal: %v", err)
 				}
 			})
