@@ -183,13 +183,15 @@ func TestConnectionsAreBounded(t *testing.T) {
 		backendtest.Eventually(s.T, "all wait", func() bool {
 			return waiting.Load() == clients && (b.Limits().Unordered || len(backendtest.InspectOne(s.T, b, "j1").Waiters) == clients/2)
 		})
+		// Only Redlock may retry, because it gives up on a renewal after 2 s, which a busy machine can exceed.
+		isRedlock := len(s.servers) > 1
 		var renewals sync.WaitGroup
 		for _, h := range holds {
 			renewals.Go(func() {
 				var err error
-				backendtest.Poll(backendtest.Patience, func() bool { // like a holder, since Redlock gives each try only 2 s
+				backendtest.Poll(backendtest.Patience, func() bool {
 					_, err = h.Renew(s.Context())
-					return !backend.Retryable(err)
+					return !isRedlock || !backend.Retryable(err)
 				})
 				if err != nil {
 					s.Errorf("renewal: %v", err)
