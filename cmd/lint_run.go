@@ -100,11 +100,12 @@ func (r *cronRun) validate(flags flagSet) (run lint.Run) {
 		run.Rejected = usageProblem(err)
 		return run
 	}
-	if flagAsName := flagBecameName(args); flagAsName || mistakes.HasTypographicDash(o.command[0]) {
-		if flagAsName {
-			run.Name = ""
-		}
-		run.Rejected = lint.Problem{Text: "a typographic dash makes dlock run the wrong command", Hint: mistakes.DashHint}
+	wrongDash := lint.Problem{Text: "a typographic dash makes dlock start the wrong command", Hint: mistakes.DashHint}
+	if flagBecameName(args) {
+		return lint.Run{Rejected: wrongDash}
+	}
+	if mistakes.HasTypographicDash(o.command[0]) {
+		run.Rejected = wrongDash
 		return run
 	}
 	if strings.HasPrefix(o.command[0], "-") {
