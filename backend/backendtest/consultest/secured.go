@@ -77,7 +77,8 @@ func front(
 	}
 	l.Start()
 	t.Cleanup(func() {
-		full.Store(true) // or a lock that a failed test still holds would reconnect, and Close would wait for its watch
+		// A failed test may still hold a lock. If its watch could reconnect, Close would wait for it.
+		full.Store(true)
 		l.CloseClientConnections()
 		l.Close()
 	})
