@@ -47,6 +47,8 @@ func StartCuttable(t testing.TB, n int, settings ...string) *Ensemble {
 
 func startEnsemble(t testing.TB, n int, cuttable bool, settings []string) *Ensemble {
 	t.Helper()
+	starting.Lock()
+	defer starting.Unlock()
 	e := &Ensemble{links: map[link]*relay.Relay{}}
 	quorum, election := map[*Server]int{}, map[*Server]int{}
 	for range n {
@@ -55,7 +57,7 @@ func startEnsemble(t testing.TB, n int, cuttable bool, settings []string) *Ensem
 		e.Servers = append(e.Servers, s)
 	}
 	for i, s := range e.Servers {
-		s.settings = append([]string{"initLimit=50", "syncLimit=5"}, settings...)
+		s.settings = append([]string{sharedClasses(t), "initLimit=50", "syncLimit=5"}, settings...)
 		for j, o := range e.Servers {
 			addr := fmt.Sprintf("127.0.0.1:%d", quorum[o])
 			if s != o && cuttable {

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -50,17 +51,26 @@ var defaults = []string{
 	"clientPortAddress=127.0.0.1", "4lw.commands.whitelist=*",
 }
 
+// starting lets one server or ensemble start at a time. A starting JVM keeps a CPU busy, and twenty of them would starve
+// the servers that other tests are using.
+var starting sync.Mutex
+
 // Start starts a server of its own and returns when it answers. Settings are lines of
 // zoo.cfg ("tickTime=2000"), or of java where they begin with a dash, and win over
 // the defaults.
 func Start(t testing.TB, settings ...string) *Server {
 	t.Helper()
-	s := start(t, append([]string{"-XX:SharedArchiveFile=" + classes(t)}, settings...))
-	if len(settings) == 0 { // with others, the server may refuse this client
+	starting.Lock()
+	defer starting.Unlock()
+	s := start(t, append([]string{sharedClasses(t)}, settings...))
+	if !slices.ContainsFunc(settings, mayRefuseClients) {
 		s.warmUp()
 	}
 	return s
 }
+
+// mayRefuseClients is false for the settings that are known to let any client in.
+func mayRefuseClients(setting string) bool { return !strings.Contains(setting, "SessionTimeout=") }
 
 // warmUp opens and closes a session. The first one makes Java load classes, which on a busy machine takes longer than
 // dlock run --no-wait waits for an answer.
@@ -90,11 +100,11 @@ func start(t testing.TB, settings []string) *Server {
 	panic("unreachable")
 }
 
-// classes returns the path of a Java class archive, which halves the processor time of a server's start. The first call
+// sharedClasses returns Java's option for a class archive, which halves the processor time of a server's start. The first call
 // starts a server and stops it, and Java writes the archive when it exits.
-func classes(t testing.TB) string {
+func sharedClasses(t testing.TB) string {
 	t.Helper()
-	return daemon.Cached(t, "zookeeper-classes.jsa", func(path string) error {
+	return "-XX:SharedArchiveFile=" + daemon.Cached(t, "zookeeper-classes.jsa", func(path string) error {
 		s := start(t, []string{"-XX:ArchiveClassesAtExit=" + path})
 		if err := syscall.Kill(s.PID(), syscall.SIGTERM); err != nil {
 			return err
