@@ -21,7 +21,7 @@ func builds(parts []part) (others, own []command) {
 					paths[s.variant] = append(paths[s.variant], chosen.path)
 				}
 				if !chosen.isWhole() {
-					links = appendNew(links, s.goTest(programsOf(chosen)))
+					links = appendNew(links, s.goTest(quick, programsOf(chosen)))
 				}
 			}
 		}
@@ -45,7 +45,7 @@ func programsOf(s selection) selection {
 func otherPrograms(part string) []command {
 	server := func(v variant, helper string) command {
 		v.uncached = true
-		return append(v.goTest(), "-run", "^TestProgram$", service{helper: helper}.helperPath())
+		return append(v.goTest(quick), "-run", "^TestProgram$", service{helper: helper}.helperPath())
 	}
 	consul, s3 := server(variant{}, "consultest"), server(variant{}, "s3test")
 	peers := command{"go", "build", "-C", "testscripts/peers", "./..."}

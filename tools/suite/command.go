@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -81,14 +82,24 @@ func (v variant) compile(paths []string) command {
 	return slices.Concat(v.env(), command{"tools/compile-tests"}, v.buildFlags(), paths)
 }
 
+// concurrency says how many steps of a part, packages of a step and tests of a package run at once.
+type concurrency struct{ steps, packages, tests int }
+
+var (
+	// quick runs more tests than there are CPUs, since most of them wait for leases.
+	quick = concurrency{steps: 2, packages: 3, tests: 8}
+	// gentle leaves the servers enough CPU to answer in time on a slow machine.
+	gentle = concurrency{steps: 1, packages: 1, tests: 3}
+)
+
 // goTest returns the command that tests selections. Several of them must be whole packages.
-func (v variant) goTest(selections ...selection) command {
-	// "make lint" runs go vet. Most tests wait for leases, so more of them run at once than there are CPUs.
-	parallel := "-parallel=8"
+func (v variant) goTest(limit concurrency, selections ...selection) command {
 	if v.race {
-		parallel = "-parallel=4"
+		limit.tests = min(limit.tests, 4)
 	}
-	c := slices.Concat(v.env(), command{"go", "test", "-vet=off", "-p=3", parallel, "-timeout=40m"}, v.buildFlags())
+	packages, tests := fmt.Sprint("-p=", limit.packages), fmt.Sprint("-parallel=", limit.tests)
+	// "make lint" runs go vet.
+	c := slices.Concat(v.env(), command{"go", "test", "-vet=off", packages, tests, "-timeout=40m"}, v.buildFlags())
 	if v.uncached {
 		c = append(c, "-count=1")
 	}

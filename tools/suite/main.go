@@ -19,7 +19,7 @@ import (
 var (
 	list   = flag.Bool("list", false, "list the parts")
 	dryRun = flag.Bool("n", false, "print the commands, and run none")
-	serial = flag.Bool("serial", false, "run one part at a time")
+	serial = flag.Bool("serial", false, "run one package at a time")
 )
 
 func main() {

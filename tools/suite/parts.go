@@ -19,11 +19,11 @@ type step struct {
 	selections []selection
 }
 
-func (s step) command() command {
+func (s step) command(limit concurrency) command {
 	if s.kubernetes {
-		return withKubernetes(s.goTest(s.selections...))
+		return withKubernetes(s.goTest(limit, s.selections...))
 	}
-	return s.goTest(s.selections...)
+	return s.goTest(limit, s.selections...)
 }
 
 // isHeavy reports whether a step delays other tests so much that it runs after the other steps of its part.

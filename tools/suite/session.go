@@ -15,7 +15,7 @@ type session struct {
 	parts  []part
 	memory *memory // nil if no pass is remembered
 	repeat bool    // parts run although they have passed
-	serial bool    // one part runs at a time
+	serial bool    // one package runs at a time
 
 	// execute runs a command and returns its output. Tests replace it.
 	execute func(command) ([]byte, error)
@@ -31,6 +31,13 @@ type verdict struct {
 }
 
 func execute(c command) ([]byte, error) { return c.process().CombinedOutput() }
+
+func (s *session) concurrency() concurrency {
+	if s.serial {
+		return gentle
+	}
+	return quick
+}
 
 // pending returns the parts that have to run.
 func (s *session) pending() []part {
@@ -88,20 +95,20 @@ func (s *session) build(parts []part) {
 	})
 }
 
-// runPart runs two steps at a time, and then the heavy ones.
+// runPart runs the light steps, and then the heavy ones, each alone.
 func (s *session) runPart(p part) {
 	s.printf("== %s starts\n", p.name)
 	began := time.Now()
 	var failed atomic.Bool
 	runStep := func(st step) {
-		out, err := s.execute(st.command())
+		out, err := s.execute(st.command(s.concurrency()))
 		if err != nil {
 			failed.Store(true)
 			out = fmt.Appendf(out, "%v\n", err)
 		}
 		s.printf("== %s\n%s", p.name, out)
 	}
-	each(2, slices.DeleteFunc(slices.Clone(p.steps), step.isHeavy), runStep)
+	each(s.concurrency().steps, slices.DeleteFunc(slices.Clone(p.steps), step.isHeavy), runStep)
 	for _, st := range p.steps {
 		if st.isHeavy() {
 			runStep(st)
@@ -160,7 +167,7 @@ func (s *session) printCommands() {
 	for _, p := range pending {
 		s.printf("# %s\n", p.name)
 		for _, st := range p.steps {
-			s.printf("%s\n", st.command())
+			s.printf("%s\n", st.command(s.concurrency()))
 		}
 	}
 }

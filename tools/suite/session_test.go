@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -61,6 +62,27 @@ func TestSerialPartsDoNotOverlap(t *testing.T) {
 		})
 		if took := time.Since(began); took != 3*time.Minute {
 			t.Errorf("three parts of a minute each took %v", took)
+		}
+	})
+}
+
+func TestSerialStepsAndPackagesDoNotOverlap(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		steps := []step{{selections: []selection{{path: "a"}, {path: "b"}}}, {selections: []selection{{path: "c"}}}}
+		s := &session{parts: []part{{name: "part", steps: steps}}, serial: true, out: io.Discard}
+		s.execute = func(c command) ([]byte, error) {
+			if slices.Contains(c, "test") {
+				if !slices.Contains(c, "-p=1") {
+					t.Errorf("several packages may run at once: %s", c)
+				}
+				time.Sleep(time.Minute)
+			}
+			return nil, nil
+		}
+		began := time.Now()
+		s.run()
+		if took := time.Since(began); took != 2*time.Minute {
+			t.Errorf("two steps of a minute each took %v", took)
 		}
 	})
 }
