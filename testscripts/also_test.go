@@ -14,8 +14,9 @@ import (
 
 // TestSeveralLocksUnderKills lets 20 processes take random subsets of five locks, named in random order. Some are
 // killed during their command, and some while they wait with a part of their locks. A deadlock exceeds --wait.
+//
+// It runs alone, because its 60 processes would starve the servers of other tests.
 func TestSeveralLocksUnderKills(t *testing.T) {
-	t.Parallel()
 	together(t, map[string]func(testing.TB) place{
 		"file": func(testing.TB) place { return directory }, "redis": redisDatabase, "postgres": postgresDatabase,
 	}, func(t *testing.T, start func(testing.TB) place) {
