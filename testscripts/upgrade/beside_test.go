@@ -130,6 +130,9 @@ func (m meeting) queue() {
 	for i, h := range []host{m.second, m.first, m.second} {
 		jobs = append(jobs, h.start(m.lock))
 		m.first.awaitWaiters(m.lock, i+1)
+		if dir, onFiles := strings.CutPrefix(h.url, "file://"); onFiles {
+			jobs[i+1].awaitKernelQueue(dir, m.lock)
+		}
 	}
 	for i, j := range jobs {
 		j.running()

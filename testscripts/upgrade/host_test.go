@@ -96,6 +96,7 @@ func (h host) fence(name string) uint64 {
 // job is a dlock run whose command lasts until end is called.
 type job struct {
 	t      *testing.T
+	pid    int
 	dir    string
 	input  io.Closer
 	exited chan int
@@ -109,7 +110,7 @@ func (h host) start(name string, flags ...string) job {
 	check(h.t, err)
 	c.Stderr = h.t.Output()
 	check(h.t, c.Start())
-	j := job{h.t, c.Dir, input, make(chan int, 1)}
+	j := job{h.t, c.Process.Pid, c.Dir, input, make(chan int, 1)}
 	go func() {
 		_ = c.Wait() // the exit code says it all
 		j.exited <- c.ProcessState.ExitCode()

@@ -1,6 +1,9 @@
 package upgrade
 
-import "testing"
+import (
+	"runtime"
+	"testing"
+)
 
 // store is a running lock service, whose data the tests read and write without dlock. It has numbered places,
 // such as databases or prefixes.
@@ -23,7 +26,7 @@ type service struct {
 }
 
 var services = []service{
-	{name: "file", start: startFiles, since: 1},
+	{name: "file", start: startFiles, since: 1, noQueue: runtime.GOOS != "linux"},
 	{name: "redis", start: startRedis("redis", 1), since: 1},
 	{name: "redlock", start: startRedis("redlock", 3), since: 1, noQueue: true},
 	{name: "tair", start: startTair, since: 1, noQueue: true},

@@ -1,14 +1,17 @@
 package upgrade
 
 import (
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"syscall"
 	"testing"
 
+	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/internal/boottime"
 )
 
@@ -61,4 +64,16 @@ func readTree(t *testing.T, dir string) (entries []entry) {
 		return err
 	}))
 	return entries
+}
+
+// awaitKernelQueue waits until the job's place in the queue is final. The kernel keeps the order, and dlock inspect lists
+// a waiter just before it calls flock(2).
+func (j job) awaitKernelQueue(dir, name string) {
+	j.t.Helper()
+	var queue syscall.Stat_t
+	check(j.t, syscall.Stat(filepath.Join(dir, name+".dlock", "queue"), &queue))
+	entry := regexp.MustCompile(fmt.Sprintf(`FLOCK .* %d \S+:%d `, j.pid, queue.Ino))
+	backendtest.Eventually(j.t, "the waiter is in the kernel's queue", func() bool {
+		return entry.MatchString(readFile(j.t, "/proc/locks"))
+	})
 }
