@@ -360,6 +360,16 @@ func TestLateReleaseHarmsNobody(t *testing.T) {
 	t.Logf("%d released in time, %d too late", released.Load(), lost.Load())
 }
 
+// timeoutAfterRequest returns a context that times out soon after the relay's next request. On a busy machine, a fixed
+// deadline could pass before anything was sent.
+func timeoutAfterRequest(t *testing.T, r *relay.Relay) context.Context {
+	ctx, cancel := context.WithCancelCause(t.Context())
+	r.Intercept(func(relay.Request) {
+		time.AfterFunc(200*time.Millisecond, func() { cancel(context.DeadlineExceeded) })
+	})
+	return ctx
+}
+
 // TestLateTakeFindsItsTombstone withdraws takes of which no answer came: one that is
 // still on its way, and one that was granted.
 func TestLateTakeFindsItsTombstone(t *testing.T) {
@@ -376,9 +386,7 @@ func TestLateTakeFindsItsTombstone(t *testing.T) {
 				backendtest.InspectOne(t, fast, "job")
 				a := mustPrepare(t, slow, backendtest.Request("job", mode))
 				withhold(r)
-				ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
-				_, err := a.Try(ctx)
-				cancel()
+				_, err := a.Try(timeoutAfterRequest(t, r))
 				if !errors.Is(err, backend.ErrUnavailable) || !a.unanswered {
 					t.Fatalf("take: %v, unanswered %v", err, a.unanswered)
 				}
@@ -411,9 +419,7 @@ func TestLateTakeAfterTheRelease(t *testing.T) {
 	backendtest.MustRelease(t, backendtest.MustAcquire(t, slow, backendtest.Request("job", backendtest.Exclusive))) // the server knows the scripts
 	a := mustPrepare(t, slow, backendtest.Request("job", backendtest.Exclusive))
 	r.HoldRequests()
-	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
-	defer cancel()
-	if _, err := a.Try(ctx); !errors.Is(err, backend.ErrUnavailable) {
+	if _, err := a.Try(timeoutAfterRequest(t, r)); !errors.Is(err, backend.ErrUnavailable) {
 		t.Fatalf("take: %v", err)
 	}
 	a.b = fast
