@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
@@ -198,7 +199,30 @@ func cmdSignal(ts *testscript.TestScript, neg bool, args []string) {
 	if sig == 0 {
 		ts.Fatalf("unknown signal %q", args[0])
 	}
-	ts.Check(started(ts, args[1]).Process.Signal(sig))
+	p := started(ts, args[1]).Process
+	if sig != unix.SIGSTOP {
+		ts.Check(p.Signal(sig))
+	} else if !backendtest.Poll(patience, func() bool { return stopOutsideMutex(ts, p) }) {
+		ts.Fatalf("%s could not be stopped", args[1])
+	}
+}
+
+// stopOutsideMutex stops a process, and reports whether it is stopped now. It resumes a dlock that was caught holding
+// the mutex of a file lock, since all other requests would fail.
+func stopOutsideMutex(ts *testscript.TestScript, p *os.Process) bool {
+	ts.Check(p.Signal(unix.SIGSTOP))
+	if state, err := proc.Get(p.Pid); err != nil || !state.Stopped {
+		return false
+	}
+	mutexes, err := filepath.Glob(ts.MkAbs("locks/*.dlock/mutex"))
+	ts.Check(err)
+	for _, mutex := range mutexes {
+		if exec.Command("flock", "-n", mutex, "true").Run() != nil {
+			ts.Check(p.Signal(unix.SIGCONT))
+			return false
+		}
+	}
+	return true
 }
 
 // cmdEnded waits for the end of a command that was started, and wants its exit code;
