@@ -211,7 +211,7 @@ func cmdSignal(ts *testscript.TestScript, neg bool, args []string) {
 // the mutex of a file lock, since all other requests would fail.
 func stopOutsideMutex(ts *testscript.TestScript, p *os.Process) bool {
 	ts.Check(p.Signal(unix.SIGSTOP))
-	if state, err := proc.Get(p.Pid); err != nil || !state.Stopped {
+	if state, err := proc.Get(p.Pid); err != nil || (proc.Listable() && !state.Stopped) {
 		return false
 	}
 	mutexes, err := filepath.Glob(ts.MkAbs("locks/*.dlock/mutex"))
