@@ -15,7 +15,7 @@ import (
 // TestSeveralLocksUnderKills lets 20 processes take random subsets of five locks, named in random order. Some are
 // killed during their command, and some while they wait with a part of their locks. A deadlock exceeds --wait.
 //
-// It runs alone, because its 60 processes would starve the servers of other tests.
+// It runs alone, because these processes, on three services at once, would starve the servers of other tests.
 func TestSeveralLocksUnderKills(t *testing.T) {
 	together(t, map[string]func(testing.TB) place{
 		"file": func(testing.TB) place { return directory }, "redis": redisDatabase, "postgres": postgresDatabase,

@@ -95,7 +95,7 @@ func (s *session) build(parts []part) {
 	})
 }
 
-// runPart runs the light steps, and then the heavy ones, each alone.
+// runPart runs the light steps first. Then each heavy step runs alone.
 func (s *session) runPart(p part) {
 	s.printf("== %s starts\n", p.name)
 	began := time.Now()

@@ -69,7 +69,7 @@ func Start(t testing.TB, settings ...string) *Server {
 	return s
 }
 
-// mayRefuseClients is false for the settings that are known to let any client in.
+// mayRefuseClients reports whether a setting could keep warmUp out. Only session timeouts are known to be harmless.
 func mayRefuseClients(setting string) bool { return !strings.Contains(setting, "SessionTimeout=") }
 
 // warmUp opens and closes a session. The first one makes Java load classes, which on a busy machine takes longer than
