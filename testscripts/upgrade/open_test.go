@@ -30,6 +30,11 @@ func testSample(t *testing.T, s service, server store, r release) {
 			t.Errorf("the check has forgotten its alarm, and sends:\n%s", message)
 		}
 	}
+	if r.number >= 8 { // 0.8.0 brought --lint
+		if message := h.shell(sampleLintCheck); message != "" {
+			t.Errorf("the check has forgotten its alarm about the crontab, and sends:\n%s", message)
+		}
+	}
 	listed := h.inspect()
 	for _, want := range v.Locks {
 		t.Run(want.Name, func(t *testing.T) {

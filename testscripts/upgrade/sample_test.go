@@ -48,6 +48,10 @@ const (
 // sampleCheck prints the alarm for the lock "failed", unless the service remembers that it has done so.
 var sampleCheck = []string{"inspect", "--check", "--notify", "cat", "failed"}
 
+// sampleLintCheck is a script that does the same for a crontab with a broken line.
+const sampleLintCheck = `printf '#!/bin/sh\necho "0 3 * * * dlock run --no-such-flag linted -- true"\n' >crontab; chmod +x crontab
+PATH=$PWD:$PATH dlock inspect --check --lint --notify 'cat -' finished`
+
 var modes = map[string]string{"exclusive": "-x", "shared": "-s", "slots": "--slots=2"}
 
 // recordSample lets a release store a lock of each kind that it has.
@@ -76,6 +80,9 @@ func recordSample(t *testing.T, s service, r release, path string) {
 		names = append(names, "sequence", "logged")
 	}
 	old.accepts(sampleCheck...)
+	if r.number >= 8 && !strings.Contains(old.shell(sampleLintCheck), "no-such-flag") { // 0.8.0 brought --lint
+		t.Fatal("the check sent no alarm about the crontab")
+	}
 	for mode, flag := range modes {
 		if old.accepts("acquire", ttl, reason, flag, "detached/"+mode) {
 			old.start(mode, ttl, reason, flag).running()
