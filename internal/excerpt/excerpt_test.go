@@ -13,14 +13,15 @@ func TestOf(t *testing.T) {
 	const five = "1|2|3|4|5"
 	long := strings.Repeat("я", 500)
 	for name, c := range map[string]struct{ output, want string }{
-		"no error":         {"starting|" + five, five},
-		"only look-alikes": {"img/error.png|0 failed|warning: cannot chown|" + five, five},
-		"progress":         {"a|Error: x|b|" + five, "Error: x|…|" + five},
-		"repeats":          {"Error: x|Error: y|Error: y|" + five, "Error: x|…|Error: y|" + five},
-		"survived errors":  {"Error: cannot a|Error: cannot b|panic: c|" + five, "Error: cannot b|panic: c|" + five},
-		"next line":        {"panicked at a.rs:1:2:|boom|a|" + five, "panicked at a.rs:1:2:|boom|…|" + five},
-		"frames":           {"a|Error: x| at 1| at 2| at 3| at 4| at 5|bye", "a|Error: x| at 1| at 2|…|bye"},
-		"long line":        {"a|" + long, strings.Repeat("я", 400) + "…"},
+		"no error":           {"starting|" + five, five},
+		"only look-alikes":   {"img/error.png|0 failed|warning: cannot chown|" + five, five},
+		"progress":           {"a|Error: x|b|" + five, "Error: x|…|" + five},
+		"repeats":            {"Error: x|Error: y|Error: y|" + five, "Error: x|…|Error: y|" + five},
+		"survived errors":    {"Error: cannot a|Error: cannot b|panic: c|" + five, "Error: cannot b|panic: c|" + five},
+		"next line":          {"panicked at a.rs:1:2:|boom|a|" + five, "panicked at a.rs:1:2:|boom|…|" + five},
+		"heading at the end": {"a|Error:", "a|Error:"},
+		"frames":             {"a|Error: x| at 1| at 2| at 3| at 4| at 5|bye", "a|Error: x| at 1| at 2|…|bye"},
+		"long line":          {"a|" + long, strings.Repeat("я", 400) + "…"},
 		"long error": {
 			"Error: " + long + " root|" + five,
 			"Error: " + strings.Repeat("я", 193) + "…" + strings.Repeat("я", 95) + " root|" + five,
