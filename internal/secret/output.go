@@ -6,20 +6,20 @@ import (
 	"sync"
 )
 
-// HideInOutput returns a line of a program's output without the secrets that it recognizes. URLs keep only their scheme and
-// host, and an argument list with a secret only its program. If the rest of the line has a secret, nothing of it is left,
-// since a value may contain spaces.
+// HideInOutput returns a line of a program's output without the secrets that it recognizes. A shell's trace and an argument
+// list with a secret keep only their program, and URLs their scheme and host. A value that is labeled as a secret becomes "…".
 func HideInOutput(line string) string {
+	line = trace().ReplaceAllString(line, "$1…")
 	for _, r := range urlRules() {
 		line = r.pattern.ReplaceAllString(line, r.replacement)
 	}
-	if !hasSecret(line) {
-		return line
+	if m := argumentList().FindStringSubmatch(line); m != nil && hasSecret(m[1]+m[2]) {
+		line = m[1] + ", …" + m[3]
 	}
-	if m := argumentList().FindStringSubmatch(line); m != nil && !hasSecret(m[1]+m[2]) {
-		return m[1] + ", …" + m[2]
+	if joined := listSeparators.Replace(line); len(valuesIn(joined, options())) > len(valuesIn(line, options())) {
+		line = joined
 	}
-	return "(a line with a secret is hidden)"
+	return without(line, append(valuesIn(line, labels()), argumentsIn(line)...))
 }
 
 type rule struct {
@@ -45,9 +45,8 @@ var urlRules = sync.OnceValue(func() []rule {
 // listSeparators turns a printed list of arguments back into a command line.
 var listSeparators = strings.NewReplacer(`', '`, " ", `', "`, " ", `", '`, " ", `", "`, " ", `","`, " ", `','`, " ", `\",\"`, " ", `" "`, " ", `' '`, " ")
 
-func hasSecret(line string) bool {
-	line = harmless().ReplaceAllString(line, "")
-	return assignment().MatchString(line) || option().MatchString(listSeparators.Replace(line))
+func hasSecret(list string) bool {
+	return len(valuesIn(list, labels())) > 0 || len(valuesIn(listSeparators.Replace(list), options())) > 0
 }
 
 func lazily(pattern string) func() *regexp.Regexp {
@@ -55,19 +54,10 @@ func lazily(pattern string) func() *regexp.Regexp {
 }
 
 var (
-	// assignment matches a secret in a variable, an option, JSON or an HTTP header. A colon counts only between quotes, since
-	// errors such as "cannot open 'token': Permission denied" have one.
-	assignment = lazily(`(?i)((passw(or)?d|passphrase|secret|token|credential)\w*|(pass|pwd?|auth|(api|[_-])key)([_\d]\w*)?)` +
-		`(["']?\s*=|\\?["']\s*:\s*\\?["'])|authorization["']?:|password: ['"]|:\S+@tcp\(`)
+	// trace matches a line of "set -x", and captures it up to the first word. A time or unfinished progress may come before
+	// the plus signs, and a position in the script directly after them.
+	trace = lazily(`((?:^|\r|^.{0,20}\d\d:\d\d:\d\d\S* +|\.\.\. *)\++(?:[^\s=]*\d[^\s=]*)? +[^\s=]+[ =]).+`)
 
-	// option matches a command-line option that is followed by a secret.
-	option = lazily(`(?i)--[\w-]*(password|passphrase|token|secret|(api|access|secret)-?key) \S|--pass \S|` +
-		`[\s"'](-u|--user)[ =]?\S+:\S|[\s"'](-H|--header) ?\S*(token|key):|` +
-		`(?-i:(?i:mysql|mariadb).*\s["']?-p\S|(args: \[.*[\s']|^\s+')-p\S{4}|\b(sshpass|mongo\w*|login)\b["']?( .*)? -p ?\S|(redis|valkey)-cli.*\s-a \S)`)
-
-	// harmless matches settings that only sound like secrets.
-	harmless = lazily(`(?i)page_?token=|PasswordAuthentication=|--no-password\s|--[\w-]+ (is|option|flag|must|requires?)\s`)
-
-	// argumentList matches a line with a list such as ['mysqldump', '-u', 'ann'], and captures what surrounds the arguments.
-	argumentList = lazily(`^(.*?\[ ?["'][\w./][\w./-]*["']),(?: ?(?:'[^']*'|"[^"]*"|[^'"\]]))*(\].*)$`)
+	// argumentList matches a line with a list such as ['mysqldump', '-u', 'ann'], and captures it in three parts. The second has the arguments.
+	argumentList = lazily(`^(.*?\[ ?["'][\w./][\w./-]*["'])(,(?: ?(?:'[^']*'|"[^"]*"|[^'"\]]))*)(\].*)$`)
 )

@@ -1,4 +1,4 @@
-// Package secret recognizes the passwords and tokens in URLs, and keeps them out of messages.
+// Package secret recognizes the passwords and tokens in URLs and in a job's output, and keeps them out of messages.
 package secret
 
 import (
@@ -7,18 +7,11 @@ import (
 	"strings"
 )
 
-// InOption reports whether text contains an option such as "password=…".
-func InOption(text string) bool {
-	text = strings.ToLower(text)
-	return slices.ContainsFunc([]string{"password=", "passwd=", "pass=", "pwd=", "secret=", "token=", "auth=", "access_key="},
-		func(option string) bool { return strings.Contains(text, option) })
-}
-
 // InURL reports whether word ends in a URL with a password or a secret option. The URL need not be valid.
 func InURL(word string) bool {
 	_, rest, _ := strings.Cut(word, "://")
 	credentials := rest[:max(strings.LastIndex(rest, "@"), 0)]
-	return strings.Contains(credentials, ":") || InOption(rest)
+	return strings.Contains(credentials, ":") || (rest != "" && secretOption().MatchString(rest))
 }
 
 // Hide finds the URLs with a secret in words, and shortens them in message to "SCHEME://…". The message may show a URL as it

@@ -75,7 +75,7 @@ func TestHideInOutput(t *testing.T) {
 	for _, line := range []string{
 		"Access denied for user 'ann' (using password: YES)", "password authentication failed", "curl: https://example.org:8443: 403 for ann@example.org",
 		"duplicate key (id)=(5)", "passed=3 failed=1 author=ann", `Load key "/home/app/.ssh/backup_key": bad permissions`,
-		"cp: cannot stat '/run/secrets/db_password': No such file or directory", "sh: apt-key: not found", "+ mysql -P3307 --port=3307",
+		"cp: cannot stat '/run/secrets/db_password': No such file or directory", "sh: apt-key: not found", "mysql -P3307 --port=3307",
 		"no page for page_token=2", "ssh -o PasswordAuthentication=no failed", "Command '['mkdir', '-p', 'x']' failed", "is /srv mounted?",
 		"option '--password' requires an argument", "cannot import file:///srv/app/job.mjs",
 	} {

@@ -35,7 +35,6 @@ func write(t *testing.T, f *File, output string) {
 
 func TestLastLines(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const hidden = "(a line with a secret is hidden)"
 		for output, want := range map[string][]string{
 			"":                                     nil,
 			"one\n\n  \n  two":                     {"one", "  two"},
@@ -43,9 +42,9 @@ func TestLastLines(t *testing.T) {
 			"\x1b[1;31mred\x1b[0m\tand\x1b(B\x00!": {"red and!"},
 			"\x1b]0;title\aa\x1b]8;;u\x1b\\b":      {"ab"},
 			"gr\xfcn \u202egrün\u009b2J":           {"grn grün"},
-			"+ PGPASSWORD='a b' psql":              {hidden},
-			"PGPASS\x1b[0mWORD=x":                  {hidden},
-			"TOKEN=a\rb":                           {hidden},
+			"+ PGPASSWORD='a b' psql":              {"+ PGPASSWORD=…"},
+			"PGPASS\x1b[0mWORD=x":                  {"PGPASSWORD=…"},
+			"TOKEN=a\rb":                           {"TOKEN=…"},
 			"no postgres://ann:hunter2@db/x here":  {"no postgres://db/… here"},
 			mark + "2027-01-04 inner: started\nx":  {"x"},
 

@@ -5,11 +5,12 @@ import (
 	"regexp"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/secret"
 	"github.com/dlock/dlock/internal/text"
 )
 
-// secret matches a password before the host of a URL, or a parameter with a secret.
-const secret = `(?i)^[^?]*?://[^/?]*:[^?]+@|://[^/?@:]*:[^0-9/?@][^@]*@|[?&][a-z_-]*(password|passwd|pass|pwd|secret|token|auth|access_key)=[^&]`
+// password matches a password before the host of a URL.
+const password = `^[^?]*?://[^/?]*:[^?]+@|://[^/?@:]*:[^0-9/?@][^@]*@`
 
 // CheckBackendFile warns if all users can read the file with this path, and its URL contains a secret.
 func CheckBackendFile(path, url string) []backend.Check {
@@ -18,7 +19,7 @@ func CheckBackendFile(path, url string) []backend.Check {
 	if err != nil || !info.Mode().IsRegular() || info.Mode()&readableByAll == 0 || backend.SchemeOf(url) == "file" {
 		return nil
 	}
-	if !regexp.MustCompile(secret).MatchString(url) {
+	if !regexp.MustCompile(password).MatchString(url) && !secret.InQuery(url) {
 		return nil
 	}
 	return []backend.Check{backend.Problem("backend file", backend.Warn,
