@@ -167,10 +167,10 @@ func (o *inspectOptions) check(flags flagSet) error {
 		return usageError("--quiet needs a lock name: dlock inspect --quiet NAME")
 	case o.quiet && (o.watch || o.output != ""):
 		return usageError("--quiet cannot be combined with --watch or --output")
-	case o.json && flags.Changed("format") && o.format != formatJSON:
-		return usageError("--json and --format %s cannot be combined", o.format)
 	case !slices.Contains(inspectFormats, o.format):
 		return usageError("--format must be text, json or prometheus")
+	case o.json && flags.Changed("format") && o.format != formatJSON:
+		return usageError("--json and --format %s cannot be combined", o.format)
 	case flags.Changed("interval") && !o.watch:
 		return usageError("--interval needs --watch")
 	case time.Duration(o.interval) < shortestInterval:

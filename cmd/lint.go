@@ -19,7 +19,7 @@ import (
 const lintExamples = `  dlock lint                          check your own cron jobs on this host
   dlock lint --strict deploy/crontab  check a file, and fail on warnings too`
 
-const lintLong = `Check the dlock run lines of a crontab for mistakes that lose runs, such as an
+const lintLong = `Check the dlock lines of a crontab for mistakes that lose runs, such as an
 unescaped %, a mistyped flag, or a --cron that doesn't match cron's schedule.
 It doesn't run anything from the crontab or contact the lock service.
 
@@ -68,7 +68,9 @@ func (a *app) lint(files []string, strict bool) error {
 	return nil
 }
 
-func newLinter() lint.Linter { return lint.Linter{ParseRun: parseCronRun, ShIsDash: shIsDash()} }
+func newLinter() lint.Linter {
+	return lint.Linter{ParseRun: parseCronRun, ParseOther: parseCronOther, ShIsDash: shIsDash(), BusyBox: lint.CronIsBusyBox()}
+}
 
 // readCrontabs reads these files, or else the user's crontabs on this host.
 func (a *app) readCrontabs(files []string) (tables []lint.Table, failures []error) {
@@ -97,7 +99,7 @@ func (a *app) readCrontab(file string) (lint.Table, error) {
 	if file == "-" {
 		return lint.Read("stdin", a.stdin)
 	}
-	return lint.ReadFile(file)
+	return a.crontabs.ReadFile(file)
 }
 
 // writeLintReport prints the findings and their numbers. With quiet, it prints only those that make lint fail.

@@ -22,7 +22,12 @@ import (
 
 // cronRun is a dlock run in a crontab. It goes through the flags and checks of a real run, but has no side effects.
 type cronRun struct {
-	opts      runOptions
+	cronCall
+	opts runOptions
+}
+
+// cronCall is a call of any subcommand in a crontab.
+type cronCall struct {
 	command   *cobra.Command
 	variables lint.Variables
 	unknown   []string // the flags whose value is only known at run time
@@ -30,7 +35,7 @@ type cronRun struct {
 
 // parseCronRun is lint.Linter.ParseRun.
 func parseCronRun(line []string, variables lint.Variables) (lint.Run, bool) {
-	r := &cronRun{command: &cobra.Command{Use: "run", Aliases: []string{"exec"}}, variables: variables}
+	r := &cronRun{cronCall: cronCall{command: &cobra.Command{Use: "run", Aliases: []string{"exec"}}, variables: variables}}
 	root := &cobra.Command{Use: "dlock"}
 	addSettingFlags(root.PersistentFlags())
 	root.AddCommand(r.command)
@@ -55,12 +60,14 @@ func parseCronRun(line []string, variables lint.Variables) (lint.Run, bool) {
 }
 
 // set sets a flag. It leaves out one with an unknown value, unless other arguments need that flag.
-func (r *cronRun) set(f *pflag.Flag, value string) error {
+func (r *cronCall) set(f *pflag.Flag, value string) error {
 	if !lint.Known(value) {
 		r.unknown = append(r.unknown, f.Name)
 		switch f.Name {
 		case "cron":
 			value = "@daily"
+		case "notify":
+			value = "true"
 		case "path", "command":
 		default:
 			return nil
@@ -69,12 +76,12 @@ func (r *cronRun) set(f *pflag.Flag, value string) error {
 	return r.command.Flags().Set(f.Name, value)
 }
 
-func (r *cronRun) lacks(flags ...string) bool {
+func (r *cronCall) lacks(flags ...string) bool {
 	return slices.ContainsFunc(flags, func(flag string) bool { return slices.Contains(r.unknown, flag) })
 }
 
 // knownVariable hides the variables that are unknown, or that a flag with an unknown value overrides.
-func (r *cronRun) knownVariable(name string) (string, bool) {
+func (r *cronCall) knownVariable(name string) (string, bool) {
 	value, set := r.variables(name)
 	if !lint.Known(value) || slices.ContainsFunc(r.unknown, func(flag string) bool { return variables[flag].name == name }) {
 		return "", false
@@ -97,7 +104,7 @@ func (r *cronRun) validate(flags flagSet) (run lint.Run) {
 		if len(args) < 2 || !precedesCommand(args[1]) {
 			run.Name = "" // it may be a stray value
 		}
-		run.Rejected = usageProblem(err)
+		run.Rejected = r.usageProblem(err)
 		return run
 	}
 	wrongDash := lint.Problem{Text: "a typographic dash makes dlock start the wrong command", Hint: mistakes.DashHint}
@@ -127,6 +134,9 @@ func (r *cronRun) validate(flags flagSet) (run lint.Run) {
 	run.QuietUnknown = !r.knows("quiet")
 	run.SkipFails = o.skippedCode != 0 || r.lacks("skipped-exit-code")
 	run.LateUnknown = r.lacks("max-late", "wait")
+	if o.oncePer.period != "" && !r.lacks("time-zone", "period-offset") {
+		run.OncePer = o.oncePer.options.Period.String()
+	}
 	if !r.lacks("cron") {
 		run.Cron = o.oncePer.cron
 		run.Period = o.oncePer.options.Period
@@ -185,24 +195,25 @@ func (r *cronRun) place(s settings) (place string, perUser bool) {
 	return fmt.Sprintf("%q %q %t", service.value, namespace.value, namespace.by == notGiven), perUser
 }
 
-const (
-	rejected    = "dlock run rejects this line: "
-	runHelpHint = "see dlock run --help"
-)
+// rejection is the problem of a line that dlock refuses for this reason.
+func (r *cronCall) rejection(reason string) lint.Problem {
+	name := r.command.CommandPath()
+	return lint.Problem{Text: name + " rejects this line: " + reason, Hint: "see " + name + " --help"}
+}
 
 // flagProblem words an error of the flag parser anew, since that quotes values. It finds no problem with a flag whose
 // name is only known at run time.
-func (r *cronRun) flagProblem(line []string, err error) lint.Problem {
+func (r *cronCall) flagProblem(line []string, err error) lint.Problem {
 	if oneDash, ok := errors.AsType[*mistakes.Error](mistakes.RefuseOneDash(r.command, line)); ok {
-		return lint.Problem{Text: rejected + oneDash.Msg, Hint: oneDash.Hint}
+		return lint.Problem{Text: r.rejection(oneDash.Msg).Text, Hint: oneDash.Hint}
 	}
 	if e, ok := errors.AsType[*pflag.InvalidValueError](err); ok {
-		return lint.Problem{Text: rejected + "invalid value for --" + e.GetFlag().Name, Hint: runHelpHint}
+		return r.rejection("invalid value for --" + e.GetFlag().Name)
 	}
 	if e, ok := errors.AsType[*pflag.ValueRequiredError](err); ok {
-		return lint.Problem{Text: rejected + "--" + e.GetFlag().Name + " needs a value", Hint: runHelpHint}
+		return r.rejection("--" + e.GetFlag().Name + " needs a value")
 	}
-	p := lint.Problem{Text: rejected + "unknown flag", Hint: runHelpHint}
+	p := r.rejection("unknown flag")
 	if e, ok := errors.AsType[*pflag.NotExistError](err); ok {
 		switch name := e.GetSpecifiedName(); {
 		case !lint.Known(name):
@@ -220,10 +231,10 @@ func (r *cronRun) flagProblem(line []string, err error) lint.Problem {
 }
 
 // usageProblem removes the values from a usage error. They are quoted, or are numbers after a flag or after "not".
-func usageProblem(err error) lint.Problem {
+func (r *cronCall) usageProblem(err error) lint.Problem {
 	value := regexp.MustCompile(`(?:, not| in)? ?"(?:\\.|[^"\\])*"|, not -?\d+|(-code) \d+`)
-	p := lint.Problem{Text: rejected + value.ReplaceAllString(err.Error(), "$1"), Hint: runHelpHint}
-	if e, ok := errors.AsType[*exitError](err); ok && (e.hint == cronHint || e.hint == mistakes.ShellCommandHint) {
+	p := r.rejection(value.ReplaceAllString(err.Error(), "$1"))
+	if e, ok := errors.AsType[*exitError](err); ok && (e.hint == cronHint || e.hint == notifyUsage || e.hint == mistakes.ShellCommandHint) {
 		p.Hint = e.hint // others may repeat an argument
 	}
 	return p

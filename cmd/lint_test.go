@@ -21,7 +21,7 @@ var crontabShorthands = strings.NewReplacer("DAILY", "dlock run --cron '0 2 * * 
 
 // lintText checks a crontab as on Debian.
 func lintText(crontab string) (lint.Report, string) {
-	report := lint.Linter{ParseRun: parseCronRun, ShIsDash: true}.Check(lint.Table{Name: "tab", Text: crontabShorthands.Replace(crontab)})
+	report := lint.Linter{ParseRun: parseCronRun, ParseOther: parseCronOther, ShIsDash: true}.Check(lint.Table{Name: "tab", Text: crontabShorthands.Replace(crontab)})
 	var out strings.Builder
 	_ = writeLintReport(&out, report, false, false)
 	return report, out.String()
@@ -47,7 +47,7 @@ AT2 DAILY j -c job $MORE => 1 job
 AT2 DAILY j job --cron x --quiet => 1 job
 AT2 dlock run --report /missing/r --token-file /missing/t --backend-file /missing/b j -- /missing/job => 1 job
 AT2 dlock run --report-fd 77 --background wait-daemons j -- job => 1 job
-AT2 DAILY j -- mail ops%it's done => 1 job
+AT2 DAILY j -- mail ops%it's done => warning: cron cuts
 AT2 DAILY j -- job $(date +\%F) # it's 100% fine => 1 job
 AT2 DAILY j -- job &>/dev/null => 1 job
 AT2 DAILY j -- job >>log 2>&1 || echo failed => 1 job
@@ -63,7 +63,7 @@ DLOCK_TTL=soon⏎AT2 DAILY --ttl "$T" j -- job => 1 job
 DLOCK_TTL=soon⏎AT2 env -i DAILY j -- job => 1 job
 AT2 DAILY j -- job⏎DLOCK_TTL=soon => 1 job
 AT2 echo dlock run --wrong => 0 jobs
-AT2 nice -n5 ssh host dlock run --wrong => 0 jobs
+AT2 nice -n5 ssh host dlock run --wrong => warning: the line seems to call dlock
 AT2 dlock inspect run => 0 jobs
 AT2 other 'open => 0 jobs
 # dlock-lint: ignore⏎AT2 dlock run --wrong⏎AT2 DAILY j -- job => 1 job

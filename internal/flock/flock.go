@@ -61,6 +61,12 @@ func Arguments(argv []string) (args []string, isFlock bool) {
 	return nil, false
 }
 
+// Accepts reports whether Run would get past its command line. It opens nothing.
+func Accepts(args []string) bool {
+	_, f := parse(args)
+	return f == nil
+}
+
 // Run executes the arguments after the word flock, and returns the exit code. With --no-fork, the command replaces this
 // process. The command uses the descriptors of this process, and only messages go to stdout and stderr.
 func Run(args []string, stdout, stderr io.Writer) (int, Request) {

@@ -12,6 +12,7 @@ import (
 type call struct {
 	args      []string // never empty
 	variables Variables
+	setting   setting
 	position
 }
 
@@ -28,12 +29,13 @@ type position struct {
 // search finds the calls of a script in the order in which they run.
 type search struct {
 	variables Variables
+	setting   setting
 	mayBeOver bool // an earlier command may have ended the shell
 	calls     []call
 }
 
-func callsOf(script *syntax.File, v Variables, at position) []call {
-	s := search{variables: v}
+func callsOf(script *syntax.File, v Variables, in setting, at position) []call {
+	s := search{variables: v, setting: in}
 	s.list(script.Stmts, at)
 	return s.calls
 }
@@ -51,6 +53,11 @@ func (s *search) list(statements []*syntax.Stmt, at position) {
 func (s *search) statement(statement *syntax.Stmt, at position) {
 	at.conditional = at.conditional || s.mayBeOver
 	at.overwrites = at.overwrites || slices.ContainsFunc(statement.Redirs, s.overwritesFile)
+	for _, r := range statement.Redirs {
+		if r.Op == syntax.RdrIn {
+			s.setting = s.setting.with("<", s.variables.expand(r.Word.Parts, false))
+		}
+	}
 	switch c := statement.Cmd.(type) {
 	case nil:
 	case *syntax.CallExpr:
@@ -62,6 +69,11 @@ func (s *search) statement(statement *syntax.Stmt, at position) {
 		s.list(c.Stmts, at)
 	case *syntax.Subshell:
 		s.list(c.Stmts, at)
+	case *syntax.DeclClause: // export, as bash reads it
+		s.note(c.Args)
+		s.variables = anyVariables
+		at.conditional = true
+		s.inside(c, at)
 	case *syntax.TimeClause:
 		s.inside(c, at)
 	default:
@@ -114,7 +126,17 @@ func (s *search) overwritesFile(r *syntax.Redirect) bool {
 	return !isDevice && (r.Op == syntax.RdrOut || r.Op == syntax.RdrAll)
 }
 
+// note adds assignments to the setting.
+func (s *search) note(assignments []*syntax.Assign) {
+	for _, a := range assignments {
+		if a.Name != nil && a.Value != nil {
+			s.setting = s.setting.changed(a.Name.Value, "", s.variables.expand(a.Value.Parts, false))
+		}
+	}
+}
+
 func (s *search) simple(c *syntax.CallExpr, at position) {
+	s.note(c.Assigns)
 	args, variables := s.variables.arguments(c.Args), s.variables
 	for _, a := range c.Assigns {
 		value := unknownText
@@ -129,11 +151,14 @@ func (s *search) simple(c *syntax.CallExpr, at position) {
 		s.variables = variables
 		return
 	}
+	if among("cd . source export", args[0]) {
+		s.setting = s.setting.with(args...)
+	}
 	switch args[0] {
 	case ".", "source", "eval", "export", "readonly", "unset", "read":
 		s.variables = anyVariables
 	case "exit", "return", "exec", "set", "kill":
 		s.mayBeOver = true
 	}
-	s.calls = append(s.calls, call{args, variables, at}.withInner()...)
+	s.calls = append(s.calls, call{args, variables, s.setting, at}.withInner()...)
 }

@@ -29,8 +29,20 @@ func Read(name string, r io.Reader) (Table, error) {
 	return Table{Name: name, Text: string(data)}, nil
 }
 
-// ReadFile is Read for a file.
-func ReadFile(path string) (Table, error) {
+// ReadFile is Read for a file. If that is one of the host's crontabs, its format is known.
+func (h Host) ReadFile(path string) (Table, error) {
+	t, err := readFile(path)
+	full, _ := filepath.Abs(path)
+	if err == nil && (full == filepath.Join(h.Etc, "crontab") || filepath.Dir(full) == filepath.Join(h.Etc, "cron.d")) {
+		t.Format = SystemFormat
+		t.allUsers = true
+		t.unread = h.whyUnread(full)
+		t.unsafe = h.whyUnsafe(full)
+	}
+	return t, err
+}
+
+func readFile(path string) (Table, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return Table{}, err
@@ -54,35 +66,32 @@ func (h Host) Tables(user string) (tables []Table, failures []error) {
 		t, err := h.inTime(name, read)
 		t.Format = format
 		t.Owner = user
+		t.allUsers = false
 		if err == nil {
 			tables = append(tables, t)
-		} else if !isAbsent(err) {
+		} else if !isAbsent(err) && (format == UserFormat || activeFile().MatchString(filepath.Base(name))) {
 			failures = append(failures, err)
 		}
 	}
-	add("crontab -l", UserFormat, listCrontab)
+	add("crontab -l", UserFormat, func(ctx context.Context) (Table, error) { return listCrontab(ctx, user) })
 	paths := []string{filepath.Join(h.Etc, "crontab")}
 	entries, err := os.ReadDir(filepath.Join(h.Etc, "cron.d"))
 	if err != nil && !isAbsent(err) {
 		failures = append(failures, err)
 	}
 	for _, e := range entries {
-		if activeFile().MatchString(e.Name()) && !e.IsDir() {
+		if !setAside().MatchString(e.Name()) && !e.IsDir() {
 			paths = append(paths, filepath.Join(h.Etc, "cron.d", e.Name()))
 		}
 	}
 	for _, path := range paths {
-		add(path, SystemFormat, func(context.Context) (Table, error) { return ReadFile(path) })
+		add(path, SystemFormat, func(context.Context) (Table, error) { return h.ReadFile(path) })
 	}
 	return tables, failures
 }
 
-var (
-	// activeFile matches the names in cron.d that every cron reads. Debian's ignores jobs.bak, for example.
-	activeFile = lazyRegexp(`^[\w-]+$`)
-	// noTable matches what crontab -l says to a user who has no table, or may not have one.
-	noTable = lazyRegexp(`no crontab|No such file|not allowed to use`)
-)
+// noTable matches what crontab -l says to a user who has no table, or may not have one.
+var noTable = lazyRegexp(`no crontab|No such file|not allowed to use`)
 
 // isAbsent includes files that are closed to the user. Hardened hosts always have some, and no alarm could end there.
 func isAbsent(err error) bool {
@@ -110,7 +119,7 @@ func (h Host) inTime(name string, read func(context.Context) (Table, error)) (Ta
 	}
 }
 
-func listCrontab(ctx context.Context) (Table, error) {
+func listCrontab(ctx context.Context, user string) (Table, error) {
 	var stderr bytes.Buffer
 	list := exec.CommandContext(ctx, "crontab", "-l")
 	list.Env = append(os.Environ(), "LC_ALL=C")
@@ -123,6 +132,9 @@ func listCrontab(ctx context.Context) (Table, error) {
 		return Table{}, err
 	}
 	t, err := Read("crontab", stdout)
+	if user != "" {
+		t.Name = user + "'s crontab"
+	}
 	stdout.Close() // this ends a program that has more to write
 	if exit := list.Wait(); err == nil && exit != nil && !noTable().Match(stderr.Bytes()) {
 		err = fmt.Errorf("crontab -l failed: %v", exit)

@@ -15,25 +15,19 @@ type job struct {
 	position
 	at       Finding // without a problem
 	user     string
+	setting  setting
 	anyHost  bool            // other files may be meant for other hosts
 	starts   schedule.Period // cron's own times, if they are known
 	mismatch schedule.Mismatch
 }
 
 // problemsOf applies the rules. Those that find nothing return an empty problem.
-func (c *checker) problemsOf(j job, cut bool) []Problem {
-	if p := j.Rejected; p.Text != "" {
-		if cut {
-			p.Text += ", and " + cutText
-			p.Hint = cutHint
-		}
-		p.rule = badUsage
-		return []Problem{p}
-	}
-	var problems []Problem
+func (c *checker) problemsOf(j job) (problems []Problem) {
 	if j.Cron != "" && j.starts.IsCron() {
 		j.mismatch = j.Period.StartedAt(j.starts)
 		problems = append(problems, j.scheduleProblem(), c.nameProblem(j))
+	} else if j.OncePer != "" {
+		problems = append(problems, c.nameProblem(j))
 	}
 	return slices.Concat(problems, j.outerProblems(), c.commandProblems(j))
 }
@@ -83,8 +77,8 @@ func unitOf(p schedule.Period) (article, unit string) {
 	return "", ""
 }
 
-// lockKey is equal for jobs that certainly use the same lock.
-type lockKey struct{ name, place, user string }
+// lockKey is equal for jobs that certainly use the same lock, and the same kind of period.
+type lockKey struct{ name, place, user, oncePer string }
 
 // mostCompared keeps the time linear if a whole file uses one name.
 const mostCompared = 20
@@ -94,7 +88,7 @@ func (c *checker) nameProblem(j job) (worst Problem) {
 	if j.Name == "" || j.Place == "" {
 		return worst
 	}
-	key := lockKey{name: j.Name, place: j.Place}
+	key := lockKey{name: j.Name, place: j.Place, oncePer: j.OncePer}
 	if j.PerUser {
 		key.user = j.user
 	}
@@ -111,17 +105,30 @@ func (c *checker) nameProblem(j job) (worst Problem) {
 
 func (j job) clashWith(earlier job) Problem {
 	p := Problem{Text: earlier.at.Position() + " has the same lock name", Hint: "give each line its own name. If they must not overlap, add the same --also NAME to both"}
-	if !j.Period.SameTimes(earlier.Period) {
+	otherCommand := differ(j.Command, earlier.Command)
+	otherSetting := j.setting != earlier.setting
+	const onlyOne = ", so only one of them runs each time"
+	switch {
+	case j.OncePer != "" && (otherCommand || otherSetting):
+		p.Text += " and --once-per for what looks like a different job, so only one of them runs in each period"
+		return p
+	case j.OncePer != "":
+		return Problem{}
+	case !j.Period.SameTimes(earlier.Period):
 		p.Text += " with a different --cron, and the check watches only one schedule per name"
 		return p
 	}
-	if !differ(j.Command, earlier.Command) {
-		return Problem{}
-	}
-	p.Text += " and --cron with a different command, so only one of them runs each time"
 	// At different times, one line may be the other's fallback, or they may share the days between them.
 	mayTakeTurns := j.RetryFailed || earlier.RetryFailed || (j.mismatch.Rare && earlier.mismatch.Rare)
 	compete := j.starts.SameTimes(earlier.starts) || !mayTakeTurns
+	if !otherCommand {
+		if !otherSetting || !compete {
+			return Problem{}
+		}
+		p.Text += " and --cron with a different directory, user, variable or input" + onlyOne
+		return p
+	}
+	p.Text += " and --cron with a different command" + onlyOne
 	sameHost := !j.anyHost || j.at.File == earlier.at.File
 	bothStart := !j.conditional && !earlier.conditional
 	return p.errorIf(compete && sameHost && bothStart, sharedName)

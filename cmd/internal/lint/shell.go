@@ -94,7 +94,7 @@ func dashRefuses(script *syntax.File) bool {
 
 const (
 	cutText = "cron cuts the command off at %"
-	cutHint = `write \% instead`
+	cutHint = `write \% instead, unless the file is for BusyBox or supercronic, which need a plain %`
 )
 
 // problem words the error. what names the text that has it, and useBash says how to run that with bash.

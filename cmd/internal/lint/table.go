@@ -2,10 +2,7 @@ package lint
 
 import (
 	"iter"
-	"path"
 	"strings"
-
-	"mvdan.cc/sh/v3/syntax"
 )
 
 // Table is the text of one crontab.
@@ -14,6 +11,10 @@ type Table struct {
 	Text   string
 	Format Format
 	Owner  string // of a table on this host: the user whose lines are checked
+
+	allUsers bool    // it was named as a FILE, so Owner doesn't limit the lines
+	unsafe   Problem // of its permissions
+	unread   Problem // why cron doesn't read it
 }
 
 // Format says whether the lines of a table name a user after their schedule.
@@ -32,21 +33,34 @@ const (
 	ignoreComment = "dlock-lint: ignore"
 )
 
-// line is a line that starts a command.
+// line is a line that starts a command or sets a variable.
 type line struct {
-	number    int
-	schedule  string
-	rest      string // the user, if any, and the command
-	endsInCR  bool
+	number       int
+	text         string
+	variable     string // the one that it sets
+	schedule     string
+	rest         string // the user, if any, and the command
+	endsInCR     bool
+	unterminated bool
+	busyBox      bool
+
 	variables map[string]string // valid until the next line is read
+	setting   setting           // of those variables
 }
 
-// lines returns the lines with a command, except those that a comment exempts.
-func (t Table) lines() iter.Seq[line] {
+// lines returns the lines that are no comments, except those that a comment exempts.
+func (t Table) lines(busyBox bool) iter.Seq[line] {
 	return func(yield func(line) bool) {
 		variables := map[string]string{}
+		var all setting
 		previous := ""
-		for i, raw := range strings.Split(strings.TrimPrefix(t.Text, byteOrderMark), "\n") {
+		rows := strings.Split(strings.TrimPrefix(t.Text, byteOrderMark), "\n")
+		for i := 0; i < len(rows); i++ {
+			first := i
+			for busyBox && strings.HasSuffix(rows[i], `\`) && i+1 < len(rows) {
+				i++
+			}
+			raw := strings.ReplaceAll(strings.Join(rows[first:i+1], "\n"), "\\\n", "")
 			text := strings.Trim(raw, blanks+"\r")
 			comment, afterComment := strings.CutPrefix(previous, "#")
 			exempt := afterComment && strings.HasPrefix(strings.TrimSpace(comment), ignoreComment)
@@ -54,12 +68,16 @@ func (t Table) lines() iter.Seq[line] {
 			if text == "" || text[0] == '#' {
 				continue
 			}
+			l := line{number: first + 1, text: text, endsInCR: strings.HasSuffix(raw, "\r"), unterminated: i == len(rows)-1, busyBox: busyBox}
 			if name, value, ok := cutVariable(text); ok {
+				all = all.changed(name, variables[name], value)
 				variables[name] = value
-				continue
+				l.variable = name
+			} else {
+				l.schedule, l.rest = cutSchedule(text)
 			}
-			schedule, rest := cutSchedule(text)
-			if !exempt && !yield(line{i + 1, schedule, rest, strings.HasSuffix(raw, "\r"), variables}) {
+			l.variables, l.setting = variables, all
+			if !exempt && !yield(l) {
 				return
 			}
 		}
@@ -101,7 +119,10 @@ func cutField(text string) (field, rest string) {
 }
 
 // shellCommand returns what cron passes to the shell, and whether it has cut off the rest at a %.
-func shellCommand(text string) (command string, cut bool) {
+func (l line) shellCommand(text string) (command string, cut bool) {
+	if l.busyBox {
+		return text, false
+	}
 	for strings.HasPrefix(text, "-") { // cronie and the BSDs have options such as -n here
 		_, text = cutField(text)
 	}
@@ -116,50 +137,14 @@ func shellCommand(text string) (command string, cut bool) {
 	return strings.ReplaceAll(text, `\%`, "%"), cut
 }
 
-// savingProblems returns what cron may dislike about the way the file was saved. They are only warnings, since crons
-// differ, and a deployment may still convert the file.
-func (t Table) savingProblems() (found []Finding) {
-	add := func(offset int, text, hint string) {
-		found = append(found, Finding{File: t.Name, Line: 1 + strings.Count(t.Text[:offset], "\n"), Problem: Problem{Text: text, Hint: hint}})
-	}
-	if strings.HasPrefix(t.Text, byteOrderMark) {
-		add(0, "the file starts with a byte order mark (BOM), which cron takes as part of this line", "save the file as UTF-8 without a BOM")
-	}
-	if i := strings.IndexByte(t.Text, '\r'); i >= 0 {
-		add(i, "the file has Windows line endings (CRLF), and cron passes each carriage return on to the command", lineEndHint)
-	}
-	if last := strings.TrimSpace(t.Text[strings.LastIndexByte(t.Text, '\n')+1:]); last != "" && last[0] != '#' {
-		add(len(t.Text), "the last line has no newline, so cron may ignore it or the whole file", "add a newline at the end")
-	}
-	return found
-}
-
-const lineEndHint = `convert the file: perl -pi -e 's/\r\n?/\n/g' FILE`
-
 // lookup returns a variable that the crontab has set for the line.
 func (l line) lookup(name string) (string, bool) {
+	if l.busyBox && !among("PATH SHELL", name) {
+		return "", false
+	}
 	value, set := l.variables[name]
 	if set && l.variables["BASH_ENV"] != "" { // that file may change it
 		return unknownText, true
 	}
 	return value, set
-}
-
-// notUsers are programs that often come first in a line, beside wrappers and shells.
-const notUsers = "cd dlock echo eval export logger printf sleep source ssh unset"
-
-// cutUser returns the user of a line, and its command. In EitherFormat, it guesses whether the first word is a user.
-func (t Table) cutUser(text string) (user, command string) {
-	user, command = cutField(text)
-	_, isWrapper := wrapperNamed(user)
-	_, isShell := dialectOf(user)
-	isCommand := isWrapper || isShell || syntax.IsKeyword(user) || among(notUsers, user)
-	if next, _ := cutField(command); user == "dlock" && path.Base(next) == "dlock" {
-		isCommand = false
-	}
-	looksLikeUser := !isCommand && userColumn().MatchString(text)
-	if t.Format == SystemFormat || (t.Format == EitherFormat && looksLikeUser) {
-		return user, command
-	}
-	return t.Owner, text
 }

@@ -15,7 +15,7 @@ func (c call) withInner() []call {
 	}
 	if text, ok := c.shellText(); ok {
 		if script, err := parseAs(syntax.LangBash, text); err == nil {
-			return append(all, callsOf(script, anyVariables, c.position)...) // a login shell reads a profile
+			return append(all, callsOf(script, anyVariables, c.setting, c.position)...) // a login shell reads a profile
 		}
 	}
 	return all
@@ -66,10 +66,34 @@ func wrapperNamed(name string) (wrapper, bool) {
 
 func among(list, word string) bool { return slices.Contains(strings.Fields(list), word) }
 
+// valueFollows reports whether a flag needs the next argument. It may be the last of several letters, as in sudo -iu ann.
+func (w wrapper) valueFollows(flag string) bool {
+	for i := 1; i < len(flag) && flag[1] != '-'; i++ {
+		if among(w.valueFlags, "-"+flag[i:i+1]) {
+			return i == len(flag)-1
+		}
+	}
+	return among(w.valueFlags, flag)
+}
+
+// startsItsArguments reports false for the forms of a wrapper in which a name follows, and no command.
+func (c call) startsItsArguments() bool {
+	switch c.program() {
+	case "command":
+		return len(c.args) < 2 || !among("-v -V -pv", c.args[1])
+	case "runuser":
+		return slices.ContainsFunc(c.args, func(arg string) bool { return strings.HasPrefix(arg, "-u") || strings.HasPrefix(arg, "--user") })
+	}
+	return true
+}
+
 // unwrap returns the command of a wrapper.
 func (c call) unwrap() (inner call, ok bool) {
 	w, ok := wrapperNamed(c.program())
 	if !ok {
+		return inner, false
+	}
+	if !c.startsItsArguments() {
 		return inner, false
 	}
 	if among("sudo doas runuser", c.program()) {
@@ -82,7 +106,7 @@ func (c call) unwrap() (inner call, ok bool) {
 			if c.program() == "env" {
 				c.variables = anyVariables
 			}
-			if among(w.valueFlags, c.args[i]) {
+			if w.valueFollows(c.args[i]) {
 				i++
 			}
 		case w.operands > 0:
@@ -90,6 +114,9 @@ func (c call) unwrap() (inner call, ok bool) {
 		case assigns:
 			c.variables = c.variables.with(name, value)
 		default:
+			if among("env sudo doas runuser", c.program()) {
+				c.setting = c.setting.with(c.args[1:i]...)
+			}
 			c.args = c.args[i:]
 			return c, true
 		}
