@@ -96,7 +96,7 @@ func (a *app) reportRevoked(o *releaseOptions, h backend.Holder) {
 // stopTime says how long a revoked holder needs. It cannot renew its lease.
 func stopTime(h backend.Holder) string {
 	if h.Leased && h.Left > 0 {
-		return "That usually takes seconds. If its host is down, it takes " + text.Short(h.Left)
+		return "That usually takes seconds. If its host is down, it takes up to " + text.Short(h.Left+h.Extra)
 	}
 	return "That may take up to its --grace, which is 5s by default"
 }

@@ -53,6 +53,7 @@ func (b *Backend) checkAgent(ctx context.Context, c *client, ttl time.Duration) 
 			SessionTTLMin         string
 			ACLsEnabled           bool
 			HTTPMaxConnsPerClient int
+			LeaveOnTerm           bool
 		}
 	}
 	if _, err := c.Raw().Query("/v1/agent/self", &self, (&api.QueryOptions{}).WithContext(ctx)); err != nil {
@@ -67,11 +68,30 @@ func (b *Backend) checkAgent(ctx context.Context, c *client, ttl time.Duration) 
 		checks = append(checks, backend.Problem("acl", backend.Warn, "acl { enabled = true }, and a token for locks",
 			"disabled: everybody with access to the agent can release any lock"))
 	}
+	if settings.LeaveOnTerm {
+		checks = append(checks, backend.Problem("restart", backend.Warn, "leave_on_terminate = false",
+			"the agent leaves the cluster when it stops, which frees its locks, including those from dlock acquire"))
+	} else if self.Config.Server && removesDeadServer(ctx, c) {
+		checks = append(checks, backend.Problem("restart", backend.Warn, "use a client agent with leave_on_terminate = false",
+			"the agent is a server, which autopilot removes seconds after it stops. That frees its locks, including those from dlock acquire"))
+	}
 	if most := settings.HTTPMaxConnsPerClient; most > 0 && most < manyConnections {
 		checks = append(checks, backend.Problem("connections", backend.Warn, "limits { http_max_conns_per_client = 200 }, or more",
 			"%d from one address: no more dlock processes than that can use this agent at once", most))
 	}
 	return checks
+}
+
+// removesDeadServer reports whether autopilot removes a server that has stopped. It assumes Consul's defaults if the token
+// may not read autopilot's settings.
+func removesDeadServer(ctx context.Context, c *client) bool {
+	q := (&api.QueryOptions{}).WithContext(ctx)
+	peers, err := c.Status().PeersWithQueryOptions(q)
+	if err != nil || len(peers) < 3 { // the rest would lack the majority to do it
+		return false
+	}
+	autopilot, err := c.Operator().AutopilotGetConfiguration(q)
+	return err != nil || (autopilot.CleanupDeadServers && uint(len(peers)) > autopilot.MinQuorum)
 }
 
 // manyConnections is Consul's default for http_max_conns_per_client.
