@@ -173,7 +173,7 @@ type Limits struct {
 	Outage         time.Duration // how long an outage the user wants to survive; set above the services
 
 	Metered            bool          // each request costs money
-	MaxLease           time.Duration // a longer TTL gives a dlock run no longer lease; 0: no such limit
+	MaxLease           time.Duration // a longer TTL gives a dlock run or a step no longer lease; 0: no such limit
 	LeaseShare         float64       // the part of the TTL that a renewal proves; 0: all of it
 	EndsWithConnection bool          // the lock is lost with its connection
 	MaxLocks           int           // most locks that one run may hold; 0: the service has no limit of its own

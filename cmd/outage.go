@@ -81,15 +81,23 @@ func (a *app) warnShortLease(req backend.Request, lease backend.Lease, limits ba
 	case a.settings.given("ttl") != notGiven && req.TTL < limits.TTLFor(limits.Outage, req.Grace):
 		a.ui.Detail(req.Name, "with a TTL of %s, the job will survive an outage of %s, not %s", text.Exact(req.TTL), text.Exact(survives), text.Exact(limits.Outage))
 	default:
-		a.ui.Warn(req.Name, "the job will survive an outage of %s, not %s, since %s:// does not grant a longer lease",
-			text.Exact(survives), text.Exact(limits.Outage), limits.Kind)
+		a.warnLongestLease(req.Name, "job", survives, limits)
 	}
+}
+
+func (a *app) warnLongestLease(name, what string, survives time.Duration, limits backend.Limits) {
+	a.ui.Warn(name, "the %s will survive an outage of %s, not %s, since %s:// does not grant a longer lease",
+		what, text.Exact(survives), text.Exact(limits.Outage), limits.Kind)
 }
 
 // warnShortStep is warnShortLease for dlock run --token, which keeps the TTL of dlock acquire.
 func (a *app) warnShortStep(req backend.Request, lease backend.Lease, limits backend.Limits) {
 	survives := lease.Paced(limits.Outage).Survives(req.Grace)
 	if survives >= limits.Outage || limits.NoDeadline {
+		return
+	}
+	if limits.MaxLease > 0 && lease.Full == limits.MaxLease { // a longer TTL would not help
+		a.warnLongestLease(req.Name, "step", survives, limits)
 		return
 	}
 	say := a.ui.Detail

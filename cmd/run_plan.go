@@ -40,6 +40,7 @@ func (o *runOptions) stepPlan(s settings, limits backend.Limits) (p locks.Plan, 
 	p.Requests = []backend.Request{{Name: o.name, Grace: time.Duration(o.grace)}}
 	p.Token = o.token.value
 	p.Step.Inner = o.token.inner
+	p.Step.Idle = keepsJobLock(o.token.value)
 	if !o.reentrant { // its --ttl is meant only for a new lock
 		p.Step.TTL, err = s.changedTTL(o.ttl, o.grace, limits)
 	}

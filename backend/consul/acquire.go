@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/contend"
@@ -97,15 +96,15 @@ func (a *acquisition) try(ctx context.Context) (*hold, error) {
 
 // start creates the session. With a new session, this request is not in the queue.
 func (a *acquisition) start(ctx context.Context) (err error) {
-	delay := a.req.Grace + time.Second
+	delay := timeToStop(a.req.Grace)
 	if a.req.Detached {
-		delay = 0 // without a command, nothing has to be stopped
+		delay = 0 // nothing has to be stopped until a step starts
 	}
 	a.obstacle = nil
 	if a.created != 0 { // join first, which shows whether the lock has vanished
 		a.obstacle = &obstacle{}
 	}
-	a.session, err = a.b.newSession(ctx, a.req.Name, a.req.WaitingTTL(), delay)
+	a.session, err = a.b.newSession(ctx, a.req.Name, session{ttl: a.req.WaitingTTL(), delay: delay})
 	if err == nil && a.session.ttl > a.req.WaitingTTL() {
 		a.b.raised.Do(func() {
 			a.b.opts.Warn(fmt.Sprintf("%s has no sessions shorter than %v, so that is the TTL", a.b.opts.address(), a.session.ttl))

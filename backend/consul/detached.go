@@ -10,6 +10,7 @@ import (
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/backend/internal/queued"
+	"github.com/dlock/dlock/internal/stepgrace"
 )
 
 // Attach returns the lock that dlock acquire took with this token.
@@ -34,12 +35,15 @@ func (b *Backend) Attach(ctx context.Context, name, token string, ttl time.Durat
 	}
 	h := b.newHold(v, e)
 	h.ttl = cmp.Or(ttl, e.askedTTL())
+	if grace, isStep := stepgrace.From(ctx); isStep {
+		h.stepStop = timeToStop(grace)
+	}
 	return h, nil
 }
 
-// move returns the change that moves the lock to a new session, and describes it in in.
-func (h *hold) move(ctx context.Context, v *view, e *entry, ttl time.Duration, in *info) (change, error) {
-	to, err := h.b.newSession(ctx, h.keys.name, ttl, 0)
+// move returns the change that moves the lock to a new session like wanted, and describes it in in. Later renewals ask for ttl.
+func (h *hold) move(ctx context.Context, v *view, e *entry, wanted session, ttl time.Duration, in *info) (change, error) {
+	to, err := h.b.newSession(ctx, h.keys.name, wanted)
 	if err != nil {
 		return change{}, err
 	}
@@ -90,7 +94,8 @@ func (h *hold) detach(ctx context.Context, left time.Duration, ran *backend.Resu
 	}
 	in := e.info
 	in.Owner.Kind, in.Owner.MinHold, in.Fence = backend.Detached, true, e.fence()
-	c, err := h.move(ctx, v, e, min(max((left/2+time.Millisecond).Truncate(time.Millisecond), MinTTL), MaxTTL), &in)
+	ttl := min(max((left/2+time.Millisecond).Truncate(time.Millisecond), MinTTL), MaxTTL)
+	c, err := h.move(ctx, v, e, session{ttl: ttl}, ttl, &in)
 	if err != nil {
 		return err
 	}

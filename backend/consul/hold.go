@@ -23,6 +23,7 @@ type hold struct {
 	info     info
 	ttl      time.Duration // for which Renew extends the lease
 	detached bool
+	stepStop time.Duration // the timeToStop of the step that runs under a detached lock, or 0 without one
 	grant    backend.Grant
 	older    []queue.StoredRun // runs that the result of this one replaces
 	watcher  *watcher          // nil for a detached lock

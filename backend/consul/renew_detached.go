@@ -61,25 +61,51 @@ func (h *hold) renewDetached(ctx context.Context) (backend.Lease, error) {
 	}
 }
 
-// extend returns the change that completes a renewal, and the lease after it. Since the TTL of a session cannot change,
-// another TTL needs a new session. A longer session is replaced only if its lease is known to end soon enough.
+// extend returns the change that completes a renewal, and the lease after it. Since a session cannot change, another TTL
+// or a longer lock-delay needs a new one. A longer session is replaced only if its lease is known to end soon enough.
+// The lock-delay never shrinks, because another step may rely on it.
 func (h *hold) extend(ctx context.Context, v *view, e *entry, sent boottime.Instant) (c change, lease backend.Lease, err error) {
 	in := e.info
 	in.Fence = e.fence()
 	left, known := in.Renewal.Left(in.leaseID(), in.Until.Sub(h.b.clock.Now()))
 	shorter := h.ttl < in.TTL && known
+	delay := max(in.Delay, h.stepStop)
 	switch {
-	case shorter && left >= h.ttl:
+	case h.ttl > in.TTL, shorter && left < h.ttl:
+		c, err = h.move(ctx, v, e, session{ttl: h.ttl, delay: delay}, h.ttl, &in)
+	case in.Delay < lockDelay(in.TTL, h.stepStop): // the first step, or a release before 0.9.0 has changed the TTL
+		c, err = h.addDelay(ctx, v, e, delay, &in)
+	case shorter:
 		in.Renewal.TTL = h.ttl
-		return v.rewrite(e, in), backend.NewLease(sent, in.Renewal.End.Sub(sent), h.ttl), nil
-	case shorter, h.ttl > in.TTL:
-		c, err = h.move(ctx, v, e, h.ttl, &in)
+		return v.rewrite(e, in), h.withDelay(backend.NewLease(sent, in.Renewal.End.Sub(sent), h.ttl), in.Delay), nil
 	default:
 		err = h.b.renewSession(ctx, e.session)
 		in.renewed(h.ttl, sent.Add(in.lasts()), h.b.clock.Now())
 		c = v.rewrite(e, in)
 	}
-	return c, (&session{ttl: in.TTL, renewed: sent}).lease(), err
+	return c, h.withDelay((&session{ttl: in.TTL, renewed: sent}).lease(), in.Delay), err
+}
+
+// addDelay is move for a session that only lacks a lock-delay. The lock stays on its node, since a step may be about to
+// reboot its own host.
+func (h *hold) addDelay(ctx context.Context, v *view, e *entry, delay time.Duration, in *info) (change, error) {
+	node, err := h.b.nodeOf(ctx, e.session)
+	if err != nil {
+		return change{}, err
+	}
+	return h.move(ctx, v, e, session{node: node, ttl: in.TTL, delay: delay}, h.ttl, in)
+}
+
+// withDelay returns the lease of a detached lock whose session has a lock-delay. Like a run, a step relies only on that
+// delay; see session.lease. The lock itself keeps its whole TTL.
+func (h *hold) withDelay(lease backend.Lease, delay time.Duration) backend.Lease {
+	lease.Extra += delay
+	if h.stepStop > 0 {
+		lease.Extra += max(0, lease.TTL-delay)
+		lease.TTL = min(lease.TTL, delay)
+		lease.Full = min(lease.Full, delay)
+	}
+	return lease
 }
 
 // rewrite returns the change that stores in as the description of the holder e.

@@ -17,6 +17,7 @@ import (
 // session is a session of Consul. The keys that it has locked are deleted when it ends.
 type session struct {
 	id      string
+	node    string // with which it ends; empty for that of the agent in the URL
 	ttl     time.Duration
 	delay   time.Duration    // the lock-delay of its keys if it ends without a release
 	renewed boottime.Instant // just before the last successful request that created or renewed it
@@ -37,26 +38,40 @@ func (s *session) lease() backend.Lease {
 // maxDelay is the longest lock-delay that Consul allows.
 const maxDelay = time.Minute
 
-// newSession creates a session without health checks. If ttl is shorter than the servers allow, the
-// session gets their shortest TTL. A lock-delay is at least as long as the TTL, if Consul allows that.
-func (b *Backend) newSession(ctx context.Context, name string, ttl, delay time.Duration) (*session, error) {
+// timeToStop returns how long a command with this grace period may live after its holder has noticed a loss.
+func timeToStop(grace time.Duration) time.Duration { return grace + time.Second }
+
+// lockDelay returns the lock-delay of a session whose command needs stop to end, or 0 without a command. The holder may
+// not notice that its session has ended, so the delay also covers the TTL, as far as Consul allows.
+func lockDelay(ttl, stop time.Duration) time.Duration {
+	if stop == 0 {
+		return 0
+	}
+	return min(max(stop, ttl), maxDelay)
+}
+
+// newSession creates a session like s, without health checks. If its TTL is shorter than the servers allow, the session
+// gets their shortest TTL. Its lock-delay follows lockDelay.
+func (b *Backend) newSession(ctx context.Context, name string, s session) (*session, error) {
 	c, err := b.client()
 	if err != nil {
 		return nil, err
 	}
 	for {
-		if delay > 0 {
-			delay = min(max(delay, ttl), maxDelay)
+		s.delay = lockDelay(s.ttl, s.delay)
+		request := map[string]any{
+			"Name": "dlock: " + name, "TTL": s.ttl.String(), "Behavior": api.SessionBehaviorDelete,
+			"LockDelay": s.delay.String(), "NodeChecks": []string{},
+		}
+		if s.node != "" {
+			request["Node"] = s.node
 		}
 		var made struct{ ID string }
-		sent := boottime.Now()
+		s.renewed = boottime.Now()
 		// Session().Create would replace a lock-delay of zero by 15 seconds.
-		_, err := c.Raw().Write("/v1/session/create", map[string]any{
-			"Name": "dlock: " + name, "TTL": ttl.String(), "Behavior": api.SessionBehaviorDelete,
-			"LockDelay": delay.String(), "NodeChecks": []string{},
-		}, &made, writing(ctx))
-		if least := leastTTL(err); least > ttl {
-			ttl = least
+		_, err := c.Raw().Write("/v1/session/create", request, &made, writing(ctx))
+		if least := leastTTL(err); least > s.ttl {
+			s.ttl = least
 			continue
 		}
 		if err != nil {
@@ -66,7 +81,8 @@ func (b *Backend) newSession(ctx context.Context, name string, ttl, delay time.D
 			return nil, b.unproven()
 		}
 		b.accepted.Store(true)
-		return &session{id: made.ID, ttl: ttl, delay: delay, renewed: sent}, nil
+		s.id = made.ID
+		return &s, nil
 	}
 }
 
@@ -102,6 +118,19 @@ func (b *Backend) renewSession(ctx context.Context, id string) error {
 		return b.unproven()
 	}
 	return b.translate(ctx, c, err)
+}
+
+// nodeOf returns the node of a session. It returns "" if the session has ended, or if the token may not read it.
+func (b *Backend) nodeOf(ctx context.Context, id string) (string, error) {
+	c, err := b.client()
+	if err != nil {
+		return "", err
+	}
+	s, _, err := c.Session().Info(id, query(ctx))
+	if err != nil || s == nil {
+		return "", b.translate(ctx, c, err)
+	}
+	return s.Node, nil
 }
 
 // awaitSessionEnd waits until a session has ended, at most for d.

@@ -69,7 +69,7 @@ func (a *acquisition) remember(v *view, holders []backend.Holder) {
 		}
 		a.before = append(a.before, e)
 		ttls[e.id] = e.TTL
-		if !e.legacy { // the first release does not limit a lease to the lock-delay
+		if !e.legacy && e.Until == 0 { // the lock-delay limits neither a detached lock nor a lease of the first release
 			ttls[e.id] = (&session{ttl: e.TTL, delay: e.Delay}).lease().TTL
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/dlock/dlock/internal/locks/keeper"
 	"github.com/dlock/dlock/internal/locks/owner"
 	"github.com/dlock/dlock/internal/patience"
+	"github.com/dlock/dlock/internal/stepgrace"
 )
 
 // Step describes a command that runs under a lock that another dlock has taken.
@@ -21,6 +22,7 @@ type Step struct {
 	ID    uint32        // 0 for the StepID of this process
 	TTL   time.Duration // replaces the TTL of the lock, if it is positive
 	Inner bool          // the user gave an inner token, so the holder may also be a dlock run
+	Idle  bool          // the command only keeps the lock renewed, and does no work that needs protection
 
 	// These functions warn the user, and may be nil.
 	Unlisted    func(why error) // the start was not stored, so a release will not wait for this step
@@ -69,10 +71,13 @@ func (a *Attempt) share(ctx context.Context, h backend.Holder) (backend.Hold, er
 	if h.Owner.Kind != backend.Detached {
 		return a.service.joinScript(ctx, a.name(), h)
 	}
-	step := a.plan.Step
+	step, grace := a.plan.Step, a.plan.Requests[0].Grace
+	if !step.Idle {
+		ctx = stepgrace.With(ctx, grace)
+	}
 	borrow := func() (backend.Hold, error) { return a.attach(ctx, h.Token, step.TTL) }
 	if steps, ok := a.service.stepsOf(a.name(), h); ok {
-		return beginStep(ctx, steps.New(cmp.Or(step.ID, StepID(os.Getpid())), a.plan.Requests[0].Grace), step, borrow)
+		return beginStep(ctx, steps.New(cmp.Or(step.ID, StepID(os.Getpid())), grace), step, borrow)
 	}
 	return borrow()
 }
