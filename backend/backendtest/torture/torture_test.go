@@ -65,6 +65,7 @@ var quickServices = []string{"file", "redis", "redlock", "tair", "zookeeper", "c
 // fullServices are only for "make torture" and "make full". Contenders for those named "-pool" use --pool.
 var fullServices = []entry{
 	{"etcd-cluster", etcdClusterService},
+	{"consul-cluster", consulClusterService},
 	{"postgres-failover", withFailovers(postgresPair)},
 	{"mariadb-failover", withFailovers(mariaDBPair)},
 	{"redis-failover", withFailovers(redisPair)},
@@ -145,10 +146,14 @@ func TestTorture(t *testing.T) {
 			if strings.HasSuffix(s.name, "-failover") {
 				c.Clients = 4 // a silent host hits all waiters, and each of them then delays the queue
 			}
+			steps := s.name == "consul-cluster"
+			if steps {
+				c.Clients, c.Locker = 3, withSteps(c.Locker)
+			}
 			report := torture.Run(t, c)
 			table = append(table, report.Row())
 			t.Log(report.Details())
-			judge(t, report, duration)
+			judge(t, report, duration >= 30*time.Second && !steps)
 			if pool && report.Pooled == 0 {
 				t.Error("no command had a member of the pool: the run shows nothing")
 			}
@@ -171,8 +176,8 @@ func withPool(locker func(string, *torture.Choice) []string) func(string, *tortu
 	}
 }
 
-// judge fails the test for what must not be.
-func judge(t *testing.T, r torture.Report, d time.Duration) {
+// judge fails the test for what must not be. A busy run must also have seen many holds and kinds of fault.
+func judge(t *testing.T, r torture.Report, busy bool) {
 	t.Helper()
 	for _, f := range r.Findings() {
 		t.Errorf("%s, seed %d: %s", r.Service, r.Seed, f)
@@ -181,7 +186,7 @@ func judge(t *testing.T, r torture.Report, d time.Duration) {
 		t.Logf("timeline:\n%s", r.Timeline)
 	}
 	holds, kinds := 20, 8
-	if d < 30*time.Second || os.Getenv("TORTURE_FAULTS") != "" { // a slice, maybe on a slow machine
+	if !busy || os.Getenv("TORTURE_FAULTS") != "" { // a slice, maybe on a slow machine
 		holds, kinds = 1, 1
 	}
 	if r.Holds < holds || len(r.Faults) < kinds {

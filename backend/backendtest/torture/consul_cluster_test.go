@@ -1,0 +1,150 @@
+package torture_test
+
+import (
+	"math/rand/v2"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/consul/api"
+
+	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/backend/backendtest"
+	"github.com/dlock/dlock/backend/backendtest/consultest"
+	"github.com/dlock/dlock/backend/backendtest/torture"
+)
+
+// consulCluster is three servers that soon notice a dead one, and soon accept it again.
+type consulCluster struct {
+	t       *testing.T
+	servers []*consultest.Server
+}
+
+func startConsulCluster(t *testing.T) consulCluster {
+	return consulCluster{t, consultest.Cluster(t,
+		`gossip_lan { probe_interval = "400ms", probe_timeout = "300ms", suspicion_mult = 2 }`,
+		`autopilot { server_stabilization_time = "1s" }`)}
+}
+
+// client keeps no idle connection, which would count as a leak.
+func (c consulCluster) client(s *consultest.Server) *api.Client {
+	client, err := api.NewClient(&api.Config{Address: s.Addr(), Transport: &http.Transport{DisableKeepAlives: true}})
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	return client
+}
+
+func nodeName(s *consultest.Server) string { return "node" + strconv.Itoa(s.Port) }
+
+func (c consulCluster) beside(s *consultest.Server) *consultest.Server {
+	return c.servers[(slices.Index(c.servers, s)+1)%len(c.servers)]
+}
+
+// remove kills a server, and returns when the others have removed it together with its sessions.
+func (c consulCluster) remove(s *consultest.Server) {
+	s.Kill()
+	other := c.client(c.beside(s))
+	backendtest.Eventually(c.t, "the server is removed", func() bool {
+		_ = other.Agent().ForceLeave(nodeName(s)) // autopilot would do that a few seconds later
+		node, _, err := other.Catalog().Node(nodeName(s), nil)
+		return err == nil && node == nil
+	})
+}
+
+// restore starts a server again, and returns when it votes.
+func (c consulCluster) restore(s *consultest.Server) {
+	s.Restart("-retry-join", "127.0.0.1:"+strconv.Itoa(c.beside(s).Port+2))
+	client := c.client(s)
+	backendtest.Eventually(c.t, "three servers vote", func() bool {
+		raft, err := client.Operator().RaftGetConfiguration(nil)
+		return err == nil && len(raft.Servers) == 3 && !slices.ContainsFunc(raft.Servers, func(s *api.RaftServer) bool { return !s.Voter })
+	})
+}
+
+// stepServer returns the server through which a lock of dlock acquire is held, or nil.
+func (c consulCluster) stepServer(client *api.Client) *consultest.Server {
+	entries, _, _ := client.KV().List("x.dlock/t/", nil)
+	for _, e := range entries {
+		if !strings.Contains(string(e.Value), `"until"`) {
+			continue
+		}
+		session, _, _ := client.Session().Info(e.Session, nil)
+		if i := slices.IndexFunc(c.servers, func(s *consultest.Server) bool { return session != nil && session.Node == nodeName(s) }); i >= 0 {
+			return c.servers[i]
+		}
+	}
+	return nil
+}
+
+// consulClusterService has three servers, and each contender uses one of them. One after another hangs, restarts, or is removed.
+func consulClusterService(t *testing.T) (torture.Service, []torture.Fault) {
+	c := startConsulCluster(t)
+	s := torture.Service{URL: c.servers[0].URL() + "/x", Open: openService, Leases: true}
+	for _, server := range c.servers {
+		s.Ways = append(s.Ways, server.URL()+"/x")
+	}
+	s.Leftovers = func() []string { return sweep(s.Open(s.URL)) }
+	client := c.client(c.servers[0])
+	anyServer := func() *consultest.Server { return c.servers[rand.IntN(len(c.servers))] }
+	underStep := func() (found *consultest.Server) {
+		backendtest.Poll(stepTTL, func() bool {
+			found = c.stepServer(client)
+			return found != nil
+		})
+		time.Sleep(stepWork / 10) // usually enough for the step to start
+		return found
+	}
+	var one sync.Mutex
+	fault := func(name string, every time.Duration, choose func() *consultest.Server, begin, end func(*consultest.Server)) torture.Fault {
+		return torture.OwnFault(name, every, func() bool {
+			one.Lock()
+			defer one.Unlock()
+			server := choose()
+			if server == nil {
+				return false
+			}
+			begin(server)
+			time.Sleep(rand.N(3 * time.Second))
+			end(server)
+			return true
+		})
+	}
+	return s, []torture.Fault{
+		fault("remove member", time.Second, underStep, c.remove, c.restore),
+		fault("kill member", 20*time.Second, anyServer, func(s *consultest.Server) { s.Kill() }, c.restore),
+		fault("stop member", 20*time.Second, anyServer, func(s *consultest.Server) { s.Stop() }, func(s *consultest.Server) { s.Cont() }),
+	}
+}
+
+// A step works for longer than the removal of a server takes, and its lease lasts longer still.
+const (
+	stepWork = 6 * time.Second
+	stepTTL  = 10 * time.Second
+)
+
+// withSteps lets half of the contenders take the lock with dlock acquire, work in a step, and release the lock.
+func withSteps(locker func(string, *torture.Choice) []string) func(string, *torture.Choice) []string {
+	const script = `dlock=$1 way=$2 flags=$3; shift 3
+token=$("$dlock" -q -b "$way" acquire -w 60s $flags t) || exit
+"$dlock" -q -b "$way" run --token "$token" --grace 200ms t -- "$@"; code=$?
+"$dlock" -q -b "$way" release t "$token" && exit $code`
+	return func(way string, c *torture.Choice) []string {
+		if c.Random.IntN(2) == 0 {
+			return locker(way, c)
+		}
+		c.Work = stepWork
+		flags := "--ttl " + stepTTL.String()
+		switch c.Mode.Kind {
+		case backend.Shared:
+			flags += " --shared"
+		case backend.Slots:
+			flags += " --slots " + strconv.Itoa(c.Mode.N)
+		}
+		return []string{"sh", "-c", script, "sh", torture.Program("dlock"), way, flags}
+	}
+}
