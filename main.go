@@ -5,8 +5,8 @@
 //
 //	dlock run nightly-backup -- ./backup.sh
 //
-// The lock is a local file, or lives in a service such as Redis or PostgreSQL. dlock stops the command before anyone else
-// can get the lock.
+// The lock is a local file, or lives in a service such as Redis or PostgreSQL. If dlock can't renew the lock, it stops
+// the command before the lock expires.
 //
 // # Locks in a Go program
 //

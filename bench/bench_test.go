@@ -58,7 +58,7 @@ func TestSoundServiceIsCleared(t *testing.T) {
 		turns += n
 	}
 	if alone := int(r.Uncontended[0].Pair.Count()); r.Competing < turns || r.Competing > r.Holds-alone ||
-		!strings.Contains(r.Verdict(), "No overlap in "+thousands(r.Competing)+" runs") {
+		!strings.Contains(r.Verdict(), "No overlap in "+thousands(r.Competing)+" acquisitions") {
 		t.Errorf("%d turns and %d runs alone, but %d of %d count: %s", turns, alone, r.Competing, r.Holds, r.Verdict())
 	}
 	if left, _ := os.ReadDir(dir); len(left) > 0 {
@@ -106,7 +106,7 @@ func TestBrokenServiceIsFound(t *testing.T) {
 	if !strings.Contains(text.String(), found.Verdict()) {
 		t.Error(text.String())
 	}
-	for _, part := range []string{"here &amp; now", "<p class=\"answer bad\"><b>&lt;broken&gt;</b> NOT SAFE", "<b>files</b> The next job starts after "} {
+	for _, part := range []string{"here &amp; now", "<p class=\"answer bad\"><b>&lt;broken&gt;</b> NOT SAFE", "<b>files</b> The lock changes hands in "} {
 		if !strings.Contains(page.String(), part) {
 			t.Errorf("the page lacks %s", part)
 		}

@@ -76,7 +76,7 @@ func Columns() []Column {
 		{"P50, P90, P99", "50, 90 and 99 % of all cases took at most this long"},
 		{"MAX", "the longest case"},
 		{"FAIRNESS", "1 if all clients got the lock equally often, else less"},
-		{"DRAIN", "time to serve all waiters, divided by the time of their jobs"},
+		{"DRAIN", "time to serve all waiters, divided by their total hold time"},
 		{"REQUESTS", "requests the server received per turn (etcd, Consul: writes)"},
 	}
 }
@@ -87,7 +87,7 @@ func (r Report) tables() []table {
 		head:  []string{"SERVICE", "CLIENTS", "PAIRS/S", "P50", "P90", "P99", "MAX"},
 	}
 	contention := table{
-		title: fmt.Sprintf("Contention: %d clients share a lock for jobs of %v. Time between two jobs", r.Clients, time.Duration(r.Hold)),
+		title: fmt.Sprintf("Contention: %d clients hold a lock for %v each. Time to hand it over", r.Clients, time.Duration(r.Hold)),
 		head:  []string{"SERVICE", "TURNS", "P50", "P90", "P99", "MAX", "FAIRNESS", "DRAIN", "REQUESTS"},
 	}
 	processes := table{

@@ -88,22 +88,22 @@ func (r Report) Safe() bool {
 	return !slices.ContainsFunc(r.Services, func(s *Result) bool { return !s.Safe() })
 }
 
-// Verdict answers in one or two sentences how soon the next job starts, and whether the
+// Verdict answers in one or two sentences how fast the lock changes hands, and whether the
 // service is safe.
 func (s *Result) Verdict() string {
 	var text string
-	switch starts := s.nextStarts(); {
+	switch times := s.handOverTimes(); {
 	case s.Holds == 0:
 		text = "Nothing was measured."
 	case !s.Safe():
-		text = fmt.Sprintf("NOT SAFE: overlaps: %s, fencing tokens that did not grow: %s, in %s runs.",
+		text = fmt.Sprintf("NOT SAFE: overlaps: %s, fencing tokens that did not grow: %s, in %s acquisitions.",
 			thousands(s.Overlaps), thousands(s.Regressions), thousands(s.Holds))
 	case s.Competing == 0:
 		text = "No clients competed for a lock, so exclusion was not tested."
-	case len(starts) > 0:
-		text = fmt.Sprintf("The next job starts %s. No overlap in %s runs.", strings.Join(starts, ", or "), thousands(s.Competing))
+	case len(times) > 0:
+		text = fmt.Sprintf("The lock changes hands %s. No overlap in %s acquisitions.", strings.Join(times, ", or "), thousands(s.Competing))
 	default:
-		text = fmt.Sprintf("No overlap in %s runs.", thousands(s.Competing))
+		text = fmt.Sprintf("No overlap in %s acquisitions.", thousands(s.Competing))
 	}
 	if s.Errors > 0 {
 		text += fmt.Sprintf(" Errors: %s. The first: %s", thousands(s.Errors), s.FirstError)
@@ -111,13 +111,13 @@ func (s *Result) Verdict() string {
 	return text
 }
 
-// nextStarts says when the next job starts, normally and after a crash, as far as measured.
-func (s *Result) nextStarts() (when []string) {
+// handOverTimes says how fast the lock changes hands, normally and after a crash, as far as measured.
+func (s *Result) handOverTimes() (when []string) {
 	if c := s.Contention; c != nil && c.HandOver.Count() > 0 {
-		when = append(when, "after "+roughly(c.HandOver.At(50)))
+		when = append(when, "in "+roughly(c.HandOver.At(50)))
 	}
 	if c := s.Crash; c != nil && c.Next.Count() > 0 {
-		when = append(when, fmt.Sprintf("%s after a crash of dlock alone (TTL %v)", roughly(c.Next.At(50)), time.Duration(c.TTL)))
+		when = append(when, fmt.Sprintf("in %s if dlock is killed but its host stays up (TTL %v)", roughly(c.Next.At(50)), time.Duration(c.TTL)))
 	}
 	return when
 }

@@ -42,8 +42,8 @@ const acquireLong = `Take the lock NAME and print its token, so that a script ca
 across several commands.
 
 With --pid, a background process renews the lock for as long as process PID is
-alive, and then releases it. If the lock is lost, dlock stops PID and its
-descendants before anyone else can get it. Use dlock release to let go earlier.
+alive, and then releases it. If it can't renew the lock, it stops PID and its
+descendants before the lock expires. Use dlock release to let go earlier.
 
 Without --pid, the lock expires after --ttl unless you renew or release it
 first. Run each step of your script with dlock run --token, which renews the

@@ -40,8 +40,11 @@ type benchOptions struct {
 const benchExamples = `  dlock bench
   dlock bench -b file:///tmp/locks -b redis://localhost --html report.html`
 
-const benchLong = `Measure lock services under load, and check that no two clients ever hold a
-lock at once.
+const benchLong = `Measure how fast a lock changes hands, and check that no two clients ever hold
+it at once.
+
+The contention workload passes the lock between clients in one process and
+starts no job, so a hand-over between two dlock run jobs takes longer.
 
 To compare services, repeat --backend. They take turns, so that any other load
 on the machine affects all of them.
@@ -75,7 +78,7 @@ func newBenchCmd(a *app) *cobra.Command {
 	o := &benchOptions{duration: duration(10 * time.Second), clients: 8, hold: duration(5 * time.Millisecond), crashTTL: duration(2 * time.Second)}
 	c := &cobra.Command{
 		Use:     "bench [flags]",
-		Short:   "Measure lock services under load, and check that they are safe",
+		Short:   "Measure how fast a lock changes hands, and check that it is safe",
 		Long:    benchHelp(),
 		Example: benchExamples,
 		Args:    usage(cobra.NoArgs),

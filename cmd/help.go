@@ -51,11 +51,21 @@ func printHelp(out io.Writer, c *cobra.Command) {
 	fmt.Fprintf(out, "\nManual: man %s, and README.md in /usr/share/doc/dlock or a clone\n", manualPage(c))
 }
 
+// mainCommands lead the list of subcommands.
+var mainCommands = []string{"run", "inspect", "acquire", "release", "bench"}
+
 // commandList says what each subcommand of c does.
 func commandList(c *cobra.Command) string {
+	rank := func(sub *cobra.Command) int {
+		if i := slices.Index(mainCommands, sub.Name()); i >= 0 {
+			return i
+		}
+		return len(mainCommands)
+	}
+	byRank := func(a, b *cobra.Command) int { return rank(a) - rank(b) }
 	var list strings.Builder
 	list.WriteString("Commands:\n")
-	for _, sub := range c.Commands() {
+	for _, sub := range slices.SortedStableFunc(slices.Values(c.Commands()), byRank) {
 		if sub.IsAvailableCommand() {
 			fmt.Fprintf(&list, "  %-10s  %s\n", sub.Name(), sub.Short)
 		}

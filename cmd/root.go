@@ -62,7 +62,7 @@ func (a *app) main(args []string) (code int) {
 	defer a.ui.Flush()
 	defer func() {
 		if r := recover(); r != nil {
-			a.ui.Fail("", fmt.Sprintf("internal error: %v", r), "please report it with this:\n"+string(debug.Stack()))
+			a.ui.InternalError(r, debug.Stack())
 			code = exitInternal
 		}
 	}()
@@ -84,15 +84,19 @@ const rootExamples = `  dlock run nightly -- ./backup.sh       wait for the lock
   dlock inspect                          show all locks and their holders
   dlock help run                         see how to use dlock in a crontab`
 
-const purpose = `dlock runs a command under a named lock. If the lock is lost, dlock stops the
-command before anyone else can get the lock.`
+const purpose = `dlock runs a command under a named lock. If it can't renew the lock, it stops
+the command before the lock expires.`
+
+// lostData is the limit of that promise.
+const lostData = `If the lock service loses its data, dlock stops the command as soon as it
+notices, but another run may already have started.`
 
 const rootLong = purpose + `
 
 By default, locks are files on this machine. To lock across machines, point
 dlock at a lock service with --backend, $DLOCK_BACKEND or /etc/dlock/backend.
 
-` + runExitCodes
+` + lostData + "\n\n" + runExitCodes
 
 // newRootCmd builds the command line. If args begin with a subcommand, it builds only that one,
 // because building them all takes longer than running a short command.

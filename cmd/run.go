@@ -27,8 +27,8 @@ const runExamples = `  dlock run nightly -- ./backup.sh          wait for the lo
   0 2 * * 1-5  dlock run --cron '0 2 * * 1-5' --max-run 2h --log $HOME/nightly.log nightly -- /usr/local/bin/backup.sh
   */5 * * * *  dlock inspect --check --lint --notify https://ntfy.example/ops`
 
-const runLong = `Take the lock NAME, run COMMAND, and release the lock. If the lock is lost,
-dlock stops COMMAND before anyone else can get it.
+const runLong = `Take the lock NAME, run COMMAND, and release the lock. If dlock can't renew
+the lock, it stops COMMAND before the lock expires.
 
 Put dlock's flags before NAME. With -c, the command is run by /bin/sh.
 "dlock exec" is another name for dlock run.
@@ -38,6 +38,8 @@ dlock which starts count as the same run, and when a run is overdue.
 
 If dlock itself is killed, a helper process (the guard) kills COMMAND and then
 frees the lock.
+
+` + lostData + `
 
 Anyone who inspects the lock sees the program's name and your --reason. They
 don't see its arguments, because those may contain passwords.
