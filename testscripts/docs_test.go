@@ -54,6 +54,9 @@ func TestPages(t *testing.T) {
 			if block.language == "text" {
 				continue
 			}
+			if page == readme && block.language != "crontab" {
+				continue // TestReadmeWorksWhenPasted runs it without stand-ins
+			}
 			if strings.HasPrefix(block.text, "$ dlock inspect") {
 				continue // it shows days of history, which TestTranscriptsOfInspect creates in virtual time
 			}

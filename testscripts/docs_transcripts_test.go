@@ -13,13 +13,15 @@ func testTranscript(t *testing.T, dir, transcript string) {
 	for line := range strings.Lines(transcript) {
 		if command, ok := strings.CutPrefix(line, "$ "); ok {
 			fmt.Fprintf(&script, "cat <<'LINE'\n%sLINE\n%s", line, withServices(t, dir, command))
-			if strings.HasSuffix(command, "&\n") {
-				script.WriteString("until dlock inspect --quiet nightly; do sleep 0.1; done\n")
-			}
 		}
 	}
-	out, _ := shell(dir, dir, script.String()+"echo END; kill $!; wait").CombinedOutput()
-	got, _, _ := strings.Cut(string(out), "END\n")
+	out, _ := shell(dir, dir, script.String()).CombinedOutput()
+	compareTranscript(t, string(out), transcript)
+}
+
+// compareTranscript fails unless the commands and output in got are those that a page shows.
+func compareTranscript(t *testing.T, got, transcript string) {
+	t.Helper()
 	want := strings.ReplaceAll(regexp.QuoteMeta(stableWords(transcript)), "…", ".*")
 	if !regexp.MustCompile("^" + want + "$").MatchString(stableWords(got)) {
 		t.Errorf("the program prints something else today; paste this into the page:\n%s", got)
