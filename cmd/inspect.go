@@ -71,7 +71,7 @@ Without a name, you get a list of all locks; with names, you get full details.
 
 Problems, such as a suspended holder, are marked with "!". Locks that only other
 programs use may be missing from the list, but you can ask for them by name.
-On a terminal the output is coloured, unless NO_COLOR is set.
+On a terminal the output is colored, unless NO_COLOR is set.
 
 --check prints nothing if all is well. Otherwise it exits with 1 and reports:
 
