@@ -11,6 +11,7 @@ import (
 	"github.com/go-sql-driver/mysql"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/text"
 )
 
 // Numbers of server errors.
@@ -117,7 +118,8 @@ func fromServer(address string, err *mysql.MySQLError) error {
 			e.Msg, e.Kind, e.Final = fmt.Sprintf(known.msg, address), known.kind, known.final
 		}
 	}
-	if text := strings.ToLower(err.Message); strings.Contains(text, "pxc_strict_mode") || strings.Contains(text, "allowed only with dual") {
+	words := strings.ToLower(text.OutsideQuotes(err.Message, "'"))
+	if strings.Contains(words, "pxc_strict_mode") || strings.Contains(words, "allowed only with dual") {
 		e.Msg, e.Kind, e.Final = fmt.Sprintf(noNamedLocks, address), backend.ErrUnsupported, true // Percona and Vitess have no number for it
 	}
 	if right, _, found := strings.Cut(err.Message, " command denied"); found && e.Kind == backend.ErrDenied {

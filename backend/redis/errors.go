@@ -130,7 +130,7 @@ func (b *Backend) translate(err error) error {
 
 // fromServer explains an error that the server sent.
 func (b *Backend) fromServer(err redis.Error) error {
-	address, text, known := b.opts.address(), err.Error(), serverErrors
+	address, text, known := b.opts.address(), rediscommon.OwnWords(err), serverErrors
 	if version, ok := strings.CutPrefix(text, "NEWERFORMAT "); ok {
 		return backend.NewerFormat("the lock on "+address, int(integer(version)), rediscommon.Format)
 	}
@@ -159,7 +159,7 @@ func (b *Backend) fromServer(err redis.Error) error {
 			return &backend.ServiceError{Msg: msg, Kind: e.kind, Err: err, Final: e.final, Unchanged: !e.final || !fromScript(text)}
 		}
 	}
-	return &backend.ServiceError{Msg: address + ": " + text, Kind: backend.ErrUnavailable, Err: err, Unchanged: !fromScript(text)}
+	return &backend.ServiceError{Msg: address + ": " + err.Error(), Kind: backend.ErrUnavailable, Err: err, Unchanged: !fromScript(text)}
 }
 
 // hasCode reports whether the error of a server begins with code. In an error from inside a script, older servers write
@@ -172,7 +172,7 @@ func hasCode(text, code string) bool {
 func isNoMaster(err error) bool {
 	answer, ok := errors.AsType[redis.Error](err)
 	return ok && slices.ContainsFunc([]string{"READONLY", "MASTERDOWN", "LOADING", "NOREPLICAS", "MOVED"}, func(code string) bool {
-		return hasCode(answer.Error(), code)
+		return hasCode(rediscommon.OwnWords(answer), code)
 	})
 }
 

@@ -85,7 +85,7 @@ func isUnknownScript(err error) bool { return err != nil && redis.HasErrorPrefix
 // command. This is necessary if the rights changed after the first script.
 func (b *Backend) withCommand(ctx context.Context, s script, k lockKeys, err error) error {
 	err = rediscommon.NameCommand(s.hash, err)
-	if err == nil || !fromScript(err.Error()) || !errors.Is(b.translate(err), backend.ErrDenied) {
+	if err == nil || !fromScript(rediscommon.OwnWords(err)) || !errors.Is(b.translate(err), backend.ErrDenied) {
 		return err
 	}
 	if named := b.client().Eval(ctx, attachScript().text, k, "", "!").Err(); redis.HasErrorPrefix(named, "NOPERM") {
@@ -121,7 +121,7 @@ func (b *Backend) runEach(ctx context.Context, s func() script, locks []lockKeys
 		a := &answers[i]
 		if err := rediscommon.NameCommand(s().hash, c.Err()); err == nil {
 			a.reply, a.err = parse(c.Val())
-		} else if a.err = b.translate(err); backend.Retryable(a.err) && !strings.Contains(err.Error(), "user_script") {
+		} else if a.err = b.translate(err); backend.Retryable(a.err) && !strings.Contains(rediscommon.OwnWords(err), "user_script") {
 			return nil, a.err
 		}
 	}

@@ -41,7 +41,7 @@ func NameCommand(hash string, err error) error {
 	if !ok {
 		return err
 	}
-	words := strings.ToLower(answer.Error())
+	words := strings.ToLower(OwnWords(answer))
 	if !strings.Contains(words, "not allowed from script") && !strings.Contains(words, "command called from") {
 		return err
 	}
