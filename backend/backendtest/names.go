@@ -18,6 +18,7 @@ func names() []string {
 		"lock-0000000001", "lock-0000000002", "1", "01", "1.0", "{x}y", "{x}z", "x}y", "a{b", "{}x", "{}", "{", "{{x}}",
 		"*", "?", "[a]", "'", `"`, `\`, ";", "$HOME", "#", "&", "|", "~", "`", "a\u200bb", "null", "true",
 		"j.lock", "j.dlock", "j/.lock", "j/record.json", "j:queue", "j:fence", "dlock", "dlock:j", "dlock/j",
+		"purge invalid sessions", "Permission denied", `" lock delay "`, "ACL not found", "lease not found", "check-OOM: NOAUTH",
 		x("x", 64), x("x", 65), x("x", 192), x("x", 193), x("x", 254), x("x", 254) + "y", x("x", 255), x("X", 255),
 		x("ü", 127), x("ü", 126) + "ö", x("/", 255), x("/", 254) + "a", x("%", 255), x("😀", 63), x(" ", 254) + "j", x(" ", 255),
 	}

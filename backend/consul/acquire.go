@@ -124,7 +124,7 @@ func (a *acquisition) read(ctx context.Context) (*view, error) {
 			return v, err
 		}
 	}
-	return a.b.read(ctx, a.keys, "")
+	return a.b.readUnchecked(ctx, a.keys, "") // Consul refuses the next step if the lock is hidden
 }
 
 // join adds this request to the end of the queue and reads the lock. It returns nil if the request

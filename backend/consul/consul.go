@@ -36,6 +36,7 @@ type Backend struct {
 	opts     Options
 	clock    record.HTTPClock
 	raised   sync.Once // warns about a TTL below session_ttl_min
+	partial  sync.Once // warns that the token may list only some locks
 	reloader backend.Reloader[Options]
 	accepted atomic.Bool // Consul has accepted the credentials before
 	calls    pending.Calls

@@ -13,6 +13,7 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/internal/httpclient"
+	"github.com/dlock/dlock/internal/text"
 )
 
 // errSession means that a session has ended. Another request can succeed with a new session.
@@ -31,8 +32,8 @@ func (b *Backend) lost(cause string) error {
 func (b *Backend) translate(ctx context.Context, c *client, err error) error {
 	err = b.opts.translate(ctx, err)
 	e, ok := errors.AsType[*backend.ServiceError](err)
-	if ok && e.Kind == backend.ErrDenied && c.emptyFile != "" {
-		e.Msg = fmt.Sprintf("%s wants an ACL token, but the token file %s is empty", b.opts.address(), c.emptyFile)
+	if ok && e.Kind == backend.ErrDenied {
+		e.Msg += "; " + b.tokenAdvice(c)
 	}
 	if !ok || !b.accepted.Load() {
 		return err
@@ -40,7 +41,7 @@ func (b *Backend) translate(ctx context.Context, c *client, err error) error {
 	switch {
 	case e.Kind == backend.ErrDenied:
 		// The file with a new token may follow a little after the old token was deleted.
-		if b.refresh(c) || strings.Contains(e.Err.Error(), unknownToken) {
+		if b.refresh(c) || strings.Contains(ownWords(e.Err.Error()), unknownToken) {
 			e.Final, e.Err = false, errors.Join(backend.ErrUnavailable, e.Err)
 		}
 	case c.encrypted:
@@ -49,8 +50,22 @@ func (b *Backend) translate(ctx context.Context, c *client, err error) error {
 	return err
 }
 
+// tokenAdvice says what to do after Consul has denied a request of c.
+func (b *Backend) tokenAdvice(c *client) string {
+	switch {
+	case c.emptyFile != "":
+		return fmt.Sprintf("the token file %s is empty", c.emptyFile)
+	case c.secret == "":
+		return "no token is configured, so set CONSUL_HTTP_TOKEN or add ?token-file=FILE to the URL"
+	}
+	return fmt.Sprintf(`dlock needs session_prefix "" and key_prefix %q with policy = "write", and inspect needs to read those keys`, b.opts.directory())
+}
+
 // unknownToken is part of Consul's message about a token that does not exist, or no longer does.
 const unknownToken = "ACL not found"
+
+// ownWords returns a message of Consul without the key in it, which contains the name of a lock.
+func ownWords(message string) string { return text.OutsideQuotes(message, `"`) }
 
 // unproven returns the error for an answer that reports a success, but does not show it.
 func (b *Backend) unproven() error {
@@ -79,25 +94,25 @@ func (o *Options) translate(ctx context.Context, err error) error {
 // fromServer returns the error for an answer that reports a failure. Consul's text may name the
 // accessor of a token, which is not a secret, but never the token.
 func (o *Options) fromServer(code int, body string, err error) error {
-	if strings.Contains(body, "invalid session") {
+	words := ownWords(body)
+	if strings.Contains(words, "invalid session") {
 		return errSession
 	}
 	address := o.address()
 	e := httpclient.StatusError(address, code, errors.New(cmp.Or(body, http.StatusText(code))))
 	e.Err = err
 	switch {
-	case code == http.StatusUnauthorized, code == http.StatusForbidden, strings.Contains(body, unknownToken), strings.Contains(body, "Permission denied"):
+	case code == http.StatusUnauthorized, code == http.StatusForbidden, strings.Contains(words, unknownToken), strings.Contains(words, "Permission denied"):
 		e.Kind, e.Final, e.Unchanged = backend.ErrDenied, true, true
 		e.Msg = address + " refuses the ACL token"
 		missingRight := regexp.MustCompile(`lacks permission '([^']+)' on "([^"]+)"`)
 		if m := missingRight.FindStringSubmatch(body); m != nil {
 			e.Msg = fmt.Sprintf("%s: the ACL token lacks %s on %q", address, m[1], m[2])
 		}
-		e.Msg += fmt.Sprintf(`; dlock needs session_prefix "" and key_prefix %q, both with policy = "write"`, o.directory())
-	case strings.Contains(body, "rate limit exceeded"):
+	case strings.Contains(words, "rate limit exceeded"):
 		e.Unchanged = true
 		e.Msg = address + " has reached its limit of requests per second (limits.request_limits or limits.rpc_rate)"
-	case code == http.StatusTooManyRequests, strings.Contains(body, "too many concurrent connections"):
+	case code == http.StatusTooManyRequests, strings.Contains(words, "too many concurrent connections"):
 		e.Unchanged = true
 		e.Msg = address + " has too many connections from this host (http_max_conns_per_client)"
 	case body == "" && code >= http.StatusInternalServerError:

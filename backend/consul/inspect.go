@@ -13,6 +13,7 @@ import (
 	"github.com/dlock/dlock/backend/internal/queued"
 	"github.com/dlock/dlock/backend/queue"
 	"github.com/dlock/dlock/backend/record"
+	"github.com/dlock/dlock/internal/glance"
 )
 
 const (
@@ -75,23 +76,33 @@ func (b *Backend) readMany(ctx context.Context, names []string, whole bool, into
 		}
 	}
 	r, err := b.txn(ctx, ops...)
+	var unseen []string
 	for _, k := range locks {
 		into[k.name] = newView(k, r.pairs)
+		unseen = append(unseen, into[k.name].unseen()...)
 	}
-	return err
+	if err != nil || !whole || glance.Is(ctx) {
+		return err
+	}
+	return b.checkReadable(ctx, unseen...)
 }
 
 // names returns all locks with a key, and for each whether it is idle: it lacks the key that every holder needs.
+// If the token may read only some locks, none counts as idle, since that key may be hidden.
 func (b *Backend) names(ctx context.Context) (map[string]bool, error) {
 	c, err := b.client()
 	if err != nil {
 		return nil, err
 	}
 	idle, dir := map[string]bool{}, b.opts.directory()
+	filtered := false
 	for _, d := range []struct{ dir, separator, key string }{{dir + queueSuffix + "/", "/", ""}, {queued.Join(dir, ""), "", lockKey}} {
-		found, _, err := c.KV().Keys(d.dir, d.separator, query(ctx))
+		found, meta, err := c.KV().Keys(d.dir, d.separator, query(ctx))
 		if err != nil {
 			return nil, b.translate(ctx, c, err)
+		}
+		if d.key != lockKey { // only the directory of the queues is sure to contain nothing but these locks
+			filtered = meta.ResultsFilteredByACLs
 		}
 		for _, key := range found {
 			level, key, _ := strings.Cut(strings.TrimPrefix(key, d.dir), "/")
@@ -100,7 +111,11 @@ func (b *Backend) names(ctx context.Context) (map[string]bool, error) {
 			}
 		}
 	}
-	return idle, nil
+	whole, err := b.checkList(ctx, len(idle), filtered)
+	for name := range idle {
+		idle[name] = idle[name] && whole
+	}
+	return idle, err
 }
 
 // status returns the state of the lock.

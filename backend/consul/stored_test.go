@@ -182,7 +182,7 @@ func inspectReadsBatches(t *testing.T, p place) {
 		}
 		apply(t, p.c, ops...)
 	}
-	if all, err := p.Inspect(t.Context()); err != nil || len(all) != batches*size || p.agent.Requests() > batches+2 {
+	if all, err := p.Inspect(t.Context()); err != nil || len(all) != batches*size || p.agent.Requests() > batches+3 {
 		t.Errorf("%d locks with %d requests, %v", len(all), p.agent.Requests(), err)
 	}
 }
@@ -221,7 +221,7 @@ func endedSessionIsNoWipe(t *testing.T, p place) {
 // forgetIsOneStep counts requests: a further one could meet a new holder, or delete its period.
 func forgetIsOneStep(t *testing.T, p place) {
 	apply(t, p.c, op(api.KVSet, p.queue+"run/old", "", `{"start":1}`))
-	if err := p.Forget(t.Context(), "j"); err != nil || p.agent.Requests() != 2 {
+	if err := p.Forget(t.Context(), "j"); err != nil || p.agent.Requests() != 3 { // read, ask for permission, delete
 		t.Errorf("%d requests, %v", p.agent.Requests(), err)
 	}
 }

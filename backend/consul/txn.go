@@ -48,12 +48,12 @@ func (b *Backend) txn(ctx context.Context, ops ...*api.KVTxnOp) (result, error) 
 	}
 	r := result{ok: ok}
 	for _, e := range resp.Errors {
-		switch {
-		case strings.Contains(e.What, "invalid session"):
+		switch words := ownWords(e.What); {
+		case strings.Contains(words, "invalid session"):
 			return r, errSession
-		case strings.Contains(e.What, "lock delay"):
+		case strings.Contains(words, "lock delay"):
 			r.delayed = true
-		case strings.Contains(e.What, "Permission denied"):
+		case strings.Contains(words, "Permission denied"):
 			return r, b.translate(ctx, c, api.StatusError{Code: http.StatusForbidden, Body: e.What})
 		}
 	}

@@ -19,11 +19,12 @@ import (
 
 // view is the state of one lock at one moment.
 type view struct {
-	keys    keys
-	entries []*entry // the queue, which starts with the holders
-	waiting *api.KVPair
-	period  *api.KVPair
-	runs    []queue.StoredRun
+	keys      keys
+	entries   []*entry // the queue, which starts with the holders
+	waiting   *api.KVPair
+	period    *api.KVPair
+	runs      []queue.StoredRun
+	queueSeen bool // Consul has shown a key of the queue
 
 	lock        *api.KVPair // the lock's key, or nil
 	exclusive   *info       // its value if dlock holds the lock exclusively
@@ -42,8 +43,17 @@ type entry struct {
 	pair    *api.KVPair
 }
 
-// read reads a lock. With an id, it reads only that entry of the queue.
+// read reads a lock. With an id, it reads only that entry of the queue. The error is ErrDenied if the lock is hidden.
 func (b *Backend) read(ctx context.Context, k keys, id string) (*view, error) {
+	v, err := b.readUnchecked(ctx, k, id)
+	if err != nil {
+		return nil, err
+	}
+	return v, b.checkReadable(ctx, v.unseen()...)
+}
+
+// readUnchecked is read in one request. A lock that the token may not read looks free.
+func (b *Backend) readUnchecked(ctx context.Context, k keys, id string) (*view, error) {
 	r, err := b.txn(ctx, readTree(k.entry(id)), readTree(k.lockDir))
 	if err != nil {
 		return nil, unchanged(err)
@@ -85,6 +95,7 @@ func newView(k keys, pairs []*api.KVPair) *view {
 }
 
 func (v *view) addQueueKey(id string, p *api.KVPair) {
+	v.queueSeen = true
 	switch e := (&entry{id: id, session: p.Session, pair: p}); {
 	case id == waitingKey:
 		v.waiting = p

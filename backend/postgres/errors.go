@@ -12,11 +12,13 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/text"
 )
 
 // Codes of errors that mean something to the code.
 const (
 	undefinedTable        = "42P01"
+	undefinedColumn       = "42703"
 	duplicateTable        = "42P07"
 	duplicateObject       = "42710"
 	uniqueViolation       = "23505"
@@ -123,7 +125,7 @@ func (b *Backend) fromServer(err *pgconn.PgError) error {
 	case "3D000": // no such database
 		e.Final = true
 	}
-	if strings.Contains(err.Message, "unsupported startup parameter") {
+	if strings.Contains(text.OutsideQuotes(err.Message, `"`), "unsupported startup parameter") {
 		e.Final = true
 		e.Msg += ". PgBouncer accepts it if its ignore_startup_parameters names it"
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/internal/sqlcommon"
 	"github.com/dlock/dlock/internal/boottime"
+	"github.com/dlock/dlock/internal/glance"
 )
 
 // holderSessionAge is how long a connection serves renewals and new requests for a lock. The address may lead to a new primary
@@ -41,14 +42,28 @@ func (b *Backend) acquireRow(ctx context.Context, req backend.Request) (backend.
 func (b Backend) Attach(ctx context.Context, name, token string, ttl time.Duration) (backend.Hold, error) {
 	h, err := b.Engine.Attach(ctx, name, token, ttl)
 	if err != nil {
-		return nil, err
+		return nil, b.explainLoss(ctx, name, err)
 	}
 	return &hold{Hold: h, b: &b, ended: func() {}}, nil
 }
 
+// Revoke takes the lock away from the holder whose token starts with prefix.
+func (b Backend) Revoke(ctx context.Context, name, prefix string, immediately bool) (backend.Holder, error) {
+	h, err := b.Engine.Revoke(ctx, name, prefix, immediately)
+	return h, b.explainLoss(ctx, name, err)
+}
+
 // Inspect returns the state of locks. It also works on a standby.
 func (b Backend) Inspect(ctx context.Context, names ...string) ([]backend.Status, error) {
-	return b.Engine.Inspect(purpose{inspecting: true}.in(ctx), names...)
+	ctx = purpose{inspecting: true}.in(ctx)
+	list, err := b.Engine.Inspect(ctx, names...)
+	if err == nil && !glance.Is(ctx) {
+		err = b.checkVisible(ctx, unseen(list)...)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return list, nil
 }
 
 // hold is a hold of the engine whose requests do not wait behind those of waiters.

@@ -31,15 +31,20 @@ const createTable = `CREATE TABLE IF NOT EXISTS dlock_lock (
 
 // setup returns the statements with which an administrator creates the table and lets the user use it.
 func (o Options) setup() string {
-	user, usage := "…", ""
-	if o.Server.User != "" {
-		user = pq.QuoteIdentifier(o.Server.User)
-	}
+	user, usage := o.quotedUser(), ""
 	if o.Schema != defaultSchema { // everybody may use that one
 		usage = "GRANT USAGE ON SCHEMA " + pq.QuoteIdentifier(o.Schema) + " TO " + user + "; "
 	}
 	table := strings.Join(strings.Fields(createTable), " ")
 	return o.addSchema(table + "; " + usage + "GRANT SELECT, INSERT, UPDATE, DELETE ON dlock_lock TO " + user)
+}
+
+// quotedUser returns the user for a statement in a message.
+func (o Options) quotedUser() string {
+	if o.Server.User == "" {
+		return "…"
+	}
+	return pq.QuoteIdentifier(o.Server.User)
 }
 
 // closeToWeb takes the rights away that Supabase gives to the roles of its web API on each new table.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/internal/backoff"
+	"github.com/dlock/dlock/internal/glance"
 	"github.com/dlock/dlock/internal/held"
 	"github.com/dlock/dlock/internal/locks/acquire"
 	"github.com/dlock/dlock/internal/locks/owner"
@@ -153,7 +154,7 @@ func (a *Attempt) acquireMember(ctx context.Context, req backend.Request, progre
 func (a *Attempt) statesOf(ctx context.Context, names []string) map[string]backend.Status {
 	ctx, cancel := context.WithTimeout(ctx, acquire.AnswerLimit)
 	defer cancel()
-	list, _ := a.service.inspect(ctx, names...)
+	list, _ := a.service.inspect(glance.With(ctx), names...)
 	states := map[string]backend.Status{}
 	for _, st := range list {
 		states[st.Name] = st

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/contend"
+	"github.com/dlock/dlock/internal/glance"
 	"github.com/dlock/dlock/internal/held"
 	"github.com/dlock/dlock/internal/locks/owner"
 )
@@ -44,7 +45,7 @@ func newLooker(b backend.Backend, req backend.Request) looker {
 	return func(ctx context.Context) (view, error) {
 		ctx, cancel := context.WithTimeout(ctx, AnswerLimit)
 		defer cancel()
-		s, err := Inspect(ctx, b, req.Name)
+		s, err := Inspect(glance.With(ctx), b, req.Name)
 		return viewOf(s, req), err
 	}
 }

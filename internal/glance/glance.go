@@ -1,0 +1,15 @@
+// Package glance marks the looks that a run takes at a lock on its way to taking it.
+//
+// Some services answer as if a lock were free when the user may not see it, and only a second request shows the difference.
+// A run can do without that request, since the service refuses its attempt to take the lock.
+package glance
+
+import "context"
+
+type key struct{}
+
+// With returns a context in which Backend.Inspect may report a hidden lock as free.
+func With(ctx context.Context) context.Context { return context.WithValue(ctx, key{}, true) }
+
+// Is reports whether ctx comes from With.
+func Is(ctx context.Context) bool { return ctx.Value(key{}) != nil }
