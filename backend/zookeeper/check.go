@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -18,7 +19,7 @@ var _ backend.Checker = (*Backend)(nil)
 
 // Check checks the limits of sessions, the servers of the ensemble, and the clock.
 func (b *Backend) Check(ctx context.Context, ttl time.Duration) []backend.Check {
-	checks := append([]backend.Check{b.checkSession(ctx, ttl)}, b.checkServers(ctx)...)
+	checks := slices.Concat(b.opts.checkPath(), []backend.Check{b.checkSession(ctx, ttl)}, b.checkServers(ctx))
 	s, err := b.shared()
 	if err != nil {
 		return append(checks, backend.Problem("quorum", backend.Fail, "look at the servers' logs", "%v", err))

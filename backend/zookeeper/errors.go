@@ -66,6 +66,9 @@ func (b *Backend) translate(err, why error) error {
 		if b.opts.AuthScheme == "" {
 			e.Msg += " (a user goes into the URL, zk://USER:PASSWORD@host, and the URL into a file, --backend-file)"
 		}
+	case errors.Is(err, errLoginRequired):
+		e.Kind, e.Final = backend.ErrDenied, true
+		e.Msg = address + " requires SASL, which dlock doesn't support, or another login that the URL lacks (sessionRequireClientSASLAuth, enforce.auth.schemes)"
 	case errors.Is(err, zk.ErrSessionExpired):
 		return &backend.ServiceError{Msg: address + ": the session has expired", Kind: backend.ErrNoAnswer, Err: err}
 	case !answered(err):
@@ -97,5 +100,10 @@ func expired(err error) bool { return errors.Is(err, zk.ErrSessionExpired) }
 // unimplemented reports whether the server does not know the kind of request.
 func unimplemented(err error) bool {
 	e, ok := errors.AsType[*backend.ServiceError](err)
-	return ok && e.Err.Error() == "unknown error: -6"
+	return ok && hasCode(e.Err, -6)
+}
+
+// hasCode reports whether err stands for an error code of the server that the client library doesn't know.
+func hasCode(err error, code int) bool {
+	return err != nil && err.Error() == fmt.Sprint("unknown error: ", code)
 }

@@ -3,7 +3,6 @@ package zookeeper
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -60,8 +59,8 @@ func (b *Backend) names(ctx context.Context, s *session) (map[string]parts, erro
 	names := map[string]parts{}
 	for part, dir := range map[parts]string{queuePart: cmp.Or(b.base(), "/"), runsPart: b.base() + "/" + runsNode, periodPart: b.base() + "/" + periodsNode} {
 		nodes, err := s.children(ctx, dir)
-		if err != nil && (part == queuePart || !errors.Is(err, backend.ErrDenied)) { // another user may have created the others
-			return nil, err
+		if err != nil {
+			return nil, b.lacks(err, dir, "list the locks below it")
 		}
 		for _, node := range nodes {
 			if name, ok := b.lockName(node); ok {

@@ -53,6 +53,11 @@ func Open(raw string, s backend.Settings) (backend.Backend, error) {
 		return nil, err
 	}
 	opts.Namespace, opts.Warn, opts.Reload = s.NamespaceBelow(opts.Chroot), s.Warn, backend.Reload(s, ParseURL)
+	for _, c := range opts.checkPath() {
+		if s.Alert != nil {
+			s.Alert(c.Text + "; " + c.Hint)
+		}
+	}
 	return New(opts), nil
 }
 

@@ -65,7 +65,7 @@ func call[T any](ctx context.Context, s *session, send func(*zk.Conn) (T, error)
 	returned := s.notePending()
 	go func() {
 		defer returned()
-		v, err := request(s, send)
+		v, err := sendToAnyServer(s, send)
 		done <- result{v, err}
 	}()
 	select {

@@ -21,6 +21,9 @@ type session struct {
 	asked time.Duration // the timeout
 	holds atomic.Bool   // the session holds a lock
 
+	refusals atomic.Int64 // connections that have ended after codeLoginRequired
+	breaks   atomic.Int64 // connections that have ended in another way
+
 	moved      atomic.Bool            // the session has left a silent server since its last renewal
 	nextServer atomic.Pointer[string] // the server to which it is moving, or nil
 

@@ -28,6 +28,7 @@ type wire struct {
 
 	watching chan struct{} // closed when the library has set its watches again, or nil if there is nothing to wait for
 	closed   bool
+	refused  bool // the server has answered with codeLoginRequired
 
 	stopProbes func()      // nil unless a request waits for an answer, see expectAnswer
 	nextPing   *time.Timer // nil until the first request after the greeting
@@ -105,6 +106,11 @@ const maxFrame = 64 << 20
 // Close closes the connection.
 func (w *wire) Close() error {
 	w.mu.Lock()
+	if w.refused {
+		w.s.refusals.Add(1)
+	} else {
+		w.s.breaks.Add(1)
+	}
 	w.closed = true
 	w.expectAnswer()
 	w.stopWaiting()
@@ -168,6 +174,10 @@ func (w *wire) received(body []byte) {
 	}
 	sent := w.sent[0]
 	w.sent = w.sent[1:]
+	if w.greeted && int32(binary.BigEndian.Uint32(body[12:])) == codeLoginRequired {
+		w.refused = true
+		return
+	}
 	if w.greeted {
 		w.s.heard(sent)
 		w.expectAnswer()
