@@ -22,6 +22,9 @@ func (s Service) faults(l backend.Limits) (tests []test) {
 	if s.DialVia != nil {
 		tests = append(tests, test{"a lease counts from the request", leaseCountsFromRequest, nil})
 	}
+	if s.DialVia != nil && !l.EndsWithConnection {
+		tests = append(tests, test{"a renewal leaves silent connections", renewalLeavesSilentConnections, nil})
+	}
 	if s.Newer != nil {
 		tests = append(tests, test{"a newer format is refused and left alone", newerFormat, nil})
 	}

@@ -1,0 +1,42 @@
+//go:build testall
+
+package sqlcommon_test
+
+import (
+	"context"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/dlock/dlock/backend/backendtest"
+	"github.com/dlock/dlock/backend/backendtest/relay"
+)
+
+// With a short lease, the second try starts while the idle connections still look fresh.
+func TestOverlappingRenewalSkipsIdleConnections(t *testing.T) {
+	eachSite(t, false, func(t *testing.T, s site) {
+		link := relay.New(t, s.server)
+		endpoint := relay.New(t, link.Addr())
+		b := open(t, strings.Replace(s.direct, s.server, endpoint.Addr(), 1))
+		h := backendtest.MustAcquire(t, b, lasting("j"))
+		link.Delay(20 * time.Millisecond) // so that requests overlap, and each opens a connection
+		var requests sync.WaitGroup
+		for range 4 {
+			requests.Go(func() { _, _ = b.Inspect(t.Context(), "j") }) // a failure only leaves one connection fewer
+		}
+		requests.Wait()
+
+		endpoint.Route(s.server)
+		link.Hole()
+		before := link.Requests()
+		ctx, cancel := context.WithTimeout(t.Context(), backendtest.Patience)
+		defer requests.Wait()
+		defer cancel()
+		requests.Go(func() { _, _ = h.Renew(ctx) })
+		backendtest.Eventually(t, "the first renewal hangs", func() bool { return link.Requests() > before })
+		if _, err := h.Renew(ctx); err != nil {
+			t.Errorf("the second renewal: %v", err)
+		}
+	})
+}
