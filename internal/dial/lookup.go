@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"slices"
 	"sync"
 	"time"
 )
@@ -42,17 +43,34 @@ func hostNamed(name string) *host {
 }
 
 // lookUp has the time limits of resolv.conf. A shared resolver would join an earlier lookup, whose query may have been lost.
-func lookUp(name string) (addrs []string, err error) {
+func lookUp(name string) ([]string, error) {
 	resolver := net.Resolver{PreferGo: net.DefaultResolver.PreferGo, Dial: net.DefaultResolver.Dial}
 	ips, err := resolver.LookupIPAddr(context.Background(), name)
 	if err == nil && len(ips) == 0 {
 		err = &net.DNSError{Err: "no such host", Name: name, IsNotFound: true}
 	}
-	for _, ip := range ips {
-		addrs = append(addrs, ip.String())
-	}
-	return addrs, err
+	return alternateFamilies(ips), err
 }
+
+// alternateFamilies lets IPv6 and IPv4 take turns, as RFC 8305 asks, so that a broken family costs only one head start.
+// The resolver's first choice stays first.
+func alternateFamilies(ips []net.IPAddr) (addrs []string) {
+	var preferred, others []string
+	for _, ip := range ips {
+		if isIPv4(ip) == isIPv4(ips[0]) {
+			preferred = append(preferred, ip.String())
+		} else {
+			others = append(others, ip.String())
+		}
+	}
+	pairs := min(len(preferred), len(others))
+	for i := range pairs {
+		addrs = append(addrs, preferred[i], others[i])
+	}
+	return slices.Concat(addrs, preferred[pairs:], others[pairs:])
+}
+
+func isIPv4(ip net.IPAddr) bool { return ip.IP.To4() != nil }
 
 // resolve returns the addresses of the host.
 func (h *host) resolve(ctx context.Context) ([]string, error) {
