@@ -46,7 +46,7 @@ func (a *Attempt) awaitNewHolder(ctx context.Context, refusal error) ([]Lock, er
 		return nil, refusal
 	}
 	wait := newHolderWait
-	if a.plan.avoidsQueue() {
+	if a.plan.avoidsQueue() && a.mayHaveLostToRival(refusal) {
 		began := time.Now()
 		if a.jobs[0].WatchWinner(ctx, wait) {
 			a.watched = true
@@ -78,6 +78,20 @@ func (a *Attempt) awaitNewHolder(ctx context.Context, refusal error) ([]Lock, er
 	}
 	watcher.Wait()
 	return nil, refusal
+}
+
+// mayHaveLostToRival reports whether another start of the same job may have caused the refusal. Any other holder will
+// record no start, so watching for one would only let later runs get ahead in the queue.
+func (a *Attempt) mayHaveLostToRival(refusal error) bool {
+	failed, ok := errors.AsType[*acquire.LockError](refusal)
+	if !ok || failed.Request.Name != a.name() {
+		return false
+	}
+	holders := busyOf(refusal).Holders
+	return len(holders) == 0 || slices.ContainsFunc(holders, func(h backend.Holder) bool {
+		sameProgram := h.Owner.Command == "" || h.Owner.Command == failed.Request.Owner.Command
+		return mayBeSameJob(h) && sameProgram
+	})
 }
 
 // waitingBriefly returns the attempt with a plain wait.
