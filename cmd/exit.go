@@ -23,8 +23,8 @@ import (
 // dlock's own exit codes, from sysexits.h and the shell where they have one.
 const (
 	exitUsage       = 64
-	exitUnavailable = 69
-	exitInternal    = session.ExitInternal // 70
+	exitUnavailable = session.ExitUnavailable // 69
+	exitInternal    = session.ExitInternal    // 70
 	exitBusy        = 75
 	exitLost        = session.ExitLost // 76
 	exitDenied      = 77

@@ -58,7 +58,7 @@ func TestStartMeetsANewHolder(t *testing.T) {
 				}
 				if c.ends > 0 {
 					time.Sleep(c.ends - c.claims)
-					_ = holder.Schedule.Undo(ctx)
+					_ = holder.Schedule.Undo(ctx, 126)
 					Undo([]Lock{holder})
 				}
 			}()

@@ -144,6 +144,7 @@ func TestLoserFollowsTheWinner(t *testing.T) {
 		}
 	}
 	crashes := func(*schedule.Job, context.Context) error { return nil }
+	withdraws := func(j *schedule.Job, ctx context.Context) error { return j.Undo(ctx, 126) }
 	for name, c := range map[string]struct {
 		end         ending
 		after       time.Duration
@@ -156,8 +157,8 @@ func TestLoserFollowsTheWinner(t *testing.T) {
 		"fails late":       {exits(1), late, "sees it running", "runs"},
 		"crashes early":    {crashes, early, "sees a crash", "runs"},
 		"crashes late":     {crashes, late, "sees it running", "runs"},
-		"cannot start":     {(*schedule.Job).Undo, early, "runs", "runs"},
-		"withdraws unseen": {(*schedule.Job).Undo, time.Millisecond, "runs", "runs"},
+		"cannot start":     {withdraws, early, "runs", "runs"},
+		"withdraws unseen": {withdraws, time.Millisecond, "runs", "runs"},
 	} {
 		const claims = 100 * time.Millisecond
 		for retry, want := range map[bool]string{false: c.want, true: c.retry} {

@@ -31,7 +31,8 @@ type Job struct {
 	limit   time.Duration // for storing a start or its end, with all tries
 	outage  time.Duration // of the request
 	waited  func() time.Duration
-	claimed bool // the service may have stored this start
+	claimed bool      // the service may have stored this start
+	started time.Time // of that start
 
 	conflict Conflict
 	log      storedLog
@@ -101,6 +102,7 @@ func (j *Job) Claim(ctx context.Context, last *backend.LastRun) (skip *Skip, err
 		}
 		j.claimed = true
 		if !r.isAmong(rec.Starts) {
+			j.started = r.Started
 			j.conflict = rec.begin(r, next)
 		}
 		return nil
@@ -161,17 +163,6 @@ func (j *Job) Finish(ctx context.Context, ran *backend.Result) error {
 		if i := slices.IndexFunc(rec.Starts, j.isOwn); i >= 0 {
 			rec.finish(&rec.Starts[i], ran, j.log)
 		}
-		return nil
-	})
-}
-
-// Undo gives the period back, since the command did not start. Call it also after an error of Claim.
-func (j *Job) Undo(ctx context.Context) error {
-	if j == nil || !j.claimed {
-		return nil
-	}
-	return j.update(ctx, j.limit, func(rec *record, _ request) error {
-		rec.Starts = slices.DeleteFunc(rec.Starts, j.isOwn)
 		return nil
 	})
 }

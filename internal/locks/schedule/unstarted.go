@@ -21,17 +21,44 @@ func (j *Job) Unstarted(ctx context.Context, exitCode int, nameInDoubt bool) err
 		if nameInDoubt && len(rec.group()) == 0 {
 			return nil
 		}
-		usedBy, _ := r.runOfPeriod(rec.Starts) // with a wrong clock, the period counts as having no run
-		e := rec.notRun(r, Unstarted)
-		e.ExitCode = exitCode
-		rec.expire(r.Started)
-		if usedBy != nil {
-			e.Until = 0
-		} else {
-			rec.await(r)
-		}
-		rec.History = slices.DeleteFunc(rec.History, e.ofSamePeriod)
-		rec.add(e)
+		rec.noteUnstarted(r, exitCode)
 		return nil
 	})
+}
+
+// Undo gives the period back, since the command did not start and dlock exits with this code. Call it also after an error
+// of Claim. Other hosts may have skipped the job because of a start that has settled, so that one is stored as unstarted.
+func (j *Job) Undo(ctx context.Context, exitCode int) error {
+	if j == nil || !j.claimed {
+		return nil
+	}
+	noted := false
+	withdraw := func(rec *record, r request) error {
+		rec.Starts = slices.DeleteFunc(rec.Starts, j.isOwn)
+		noted = r.Started.Sub(j.started) >= settled
+		if noted {
+			rec.noteUnstarted(r, exitCode)
+		}
+		return nil
+	}
+	if err := j.update(ctx, j.limit, withdraw); err != nil || noted {
+		return err
+	}
+	j.claimed = false
+	return j.update(ctx, j.limit, withdraw) // the start may have settled while the write was on its way
+}
+
+// noteUnstarted stores that r did not start its command. The check reports that unless the period has a run.
+func (rec *record) noteUnstarted(r request, exitCode int) {
+	usedBy, _ := r.runOfPeriod(rec.Starts) // with a wrong clock, the period counts as having no run
+	e := rec.notRun(r, Unstarted)
+	e.ExitCode = exitCode
+	rec.expire(r.Started)
+	if usedBy != nil {
+		e.Until = 0
+	} else {
+		rec.await(r)
+	}
+	rec.History = slices.DeleteFunc(rec.History, e.ofSamePeriod)
+	rec.add(e)
 }

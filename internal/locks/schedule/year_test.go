@@ -85,7 +85,7 @@ func (s *service) run(ctx context.Context, a attempt) (bool, error) {
 	skip, err := j.Claim(ctx, s.last)
 	s.lastJob, s.lastSkip = j, skip
 	if skip != nil || err != nil {
-		_ = j.Undo(ctx)
+		_ = j.Undo(ctx, 69)
 		return false, err
 	}
 	s.last, s.lastStart = &backend.LastRun{Tracked: !a.oldRelease, AfterSuccess: s.last.SinceSuccess()}, s.Now

@@ -1,9 +1,12 @@
 package session
 
 import (
+	"errors"
 	"syscall"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/cmd/internal/job/interrupt"
+	"github.com/dlock/dlock/internal/held"
 	"github.com/dlock/dlock/internal/locks/schedule"
 	"github.com/dlock/dlock/runner"
 )
@@ -11,9 +14,10 @@ import (
 // Exit codes of runs that did not end as the command wished. The lock service remembers them in place of the
 // command's own.
 const (
-	ExitInternal = 70
-	ExitLost     = 76
-	ExitMaxRun   = 124
+	ExitUnavailable = 69
+	ExitInternal    = 70
+	ExitLost        = 76
+	ExitMaxRun      = 124
 )
 
 // Outcome says how a run ended.
@@ -50,4 +54,18 @@ func (o Outcome) storedCode() int {
 		return backend.ExitUnknown
 	}
 	return 0
+}
+
+// unstartedCode returns the exit code that the lock service remembers if err has kept the command from starting.
+func unstartedCode(err error) int {
+	if stopped, ok := errors.AsType[*interrupt.SignalError](err); ok {
+		return 128 + int(stopped.Signal)
+	}
+	if start, ok := errors.AsType[*runner.StartError](err); ok {
+		return start.Code
+	}
+	if errors.As(err, new(*held.EarlyLossError)) {
+		return ExitLost
+	}
+	return ExitUnavailable
 }

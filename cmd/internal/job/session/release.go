@@ -65,7 +65,7 @@ func (s *session) record(hurry context.Context, l Lock, ran *backend.Result) {
 	_, err := held.Await(hurry, overtime, func() (none struct{}, _ error) {
 		if ran == nil {
 			l.Sequence.Undo(hurry)
-			return none, l.Schedule.Undo(hurry)
+			return none, l.Schedule.Undo(hurry, unstartedCode(s.startErr))
 		}
 		return none, l.Schedule.Finish(hurry, ran)
 	})

@@ -85,6 +85,7 @@ type session struct {
 	process *runner.Command  // nil until the command starts
 	log     *joblog.File     // nil unless the command writes to it
 
+	startErr  error    // why the command did not start
 	lingering []string // the programs that outlived the command until MaxRun
 }
 
@@ -109,6 +110,7 @@ func Run(taken Locks, job Job, events Events) (Outcome, error) {
 	if stopped, ok := errors.AsType[*interrupt.SignalError](err); ok {
 		s.shutdown.Note(stopped.Signal)
 	}
+	s.startErr = err
 	return Outcome{Skipped: skip, ReleaseErr: s.release(nil, nil)}, err
 }
 

@@ -51,11 +51,19 @@ func resultInWords(run backend.LastRun) string {
 }
 
 func whyUnstarted(start backend.LastRun) string {
-	why := "cannot be executed"
-	if start.Result.ExitCode == 127 {
-		why = "not found"
+	code := start.Result.ExitCode
+	why := "the lock service failed"
+	switch {
+	case code == 126:
+		why = "command cannot be executed"
+	case code == 127:
+		why = "command not found"
+	case code == session.ExitLost:
+		why = "the lock was lost"
+	case code > 128:
+		why = "dlock was stopped by a signal"
 	}
-	return fmt.Sprintf("command %s (exit code %d)", why, start.Result.ExitCode)
+	return fmt.Sprintf("%s (exit code %d)", why, code)
 }
 
 func (r Report) describeEvent(e schedule.Event) string {
