@@ -96,6 +96,8 @@ type Status struct {
 	Period   *PeriodRecord // as PeriodStore has it, or nil if none is stored
 	Problems []string      // shown to people
 	Err      error         // set if the holders are unknown
+
+	ServiceProblem string // the one of Problems that concerns the whole service, such as a server that is down
 }
 
 // Listed reports whether Inspect returns the lock if it gets no names: the lock is held or waited for, has a last

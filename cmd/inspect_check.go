@@ -2,7 +2,6 @@ package cmd
 
 import (
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/dlock/dlock/backend"
@@ -11,35 +10,21 @@ import (
 	"github.com/dlock/dlock/internal/locks/owner"
 )
 
-// secondLook is the pause before dlock inspect --check confirms its findings. A service does not read a lock and its
-// starts at one moment, so a job that is just starting or ending can look crashed.
-const secondLook = 500 * time.Millisecond
+// lookPause is the pause before dlock inspect --check looks again to confirm its findings.
+const lookPause = 500 * time.Millisecond
 
-// checkTwice returns what needs attention in the first report, if the next one agrees.
-func (a *app) checkTwice(first status.Report, next func() status.Report) status.Checked {
-	checked := first.Check(a.settings.next)
-	if len(checked.Findings) == 0 {
-		return checked
-	}
-	time.Sleep(secondLook)
-	if second := next(); second.Err == nil {
-		again := second.Check(a.settings.next)
-		still := map[string]bool{}
-		for _, f := range again.Findings {
-			if f.Kind != status.OtherZone { // it lasts for days, and confirms nothing else
-				still[f.Lock] = true
-			}
-		}
-		checked.Findings = slices.DeleteFunc(checked.Findings, func(f status.Finding) bool { return !still[f.Lock] && f.Kind != status.OtherZone })
-		checked.Jobs = again.Jobs
-		checked.GoodRuns = again.GoodRuns
-	}
-	return checked
+// confirmedCheck returns what needs attention in the first report, as far as the next ones agree.
+func (a *app) confirmedCheck(first status.Report, next func() status.Report) status.Checked {
+	return first.Check(a.settings.next).Confirm(func() (status.Checked, bool) {
+		time.Sleep(lookPause)
+		r := next()
+		return r.Check(a.settings.next), r.Err == nil
+	})
 }
 
 // checkHealth prints the findings and their hints.
 func (a *app) checkHealth(o *inspectOptions, first status.Report, next func() status.Report) error {
-	checked := a.checkTwice(first, next).With(a.lintHost(o))
+	checked := a.confirmedCheck(first, next).With(a.lintHost(o))
 	if none, ok := nothingToWatch(first, checked); ok && !o.quiet {
 		a.ui.Warn("", "%s", none.Text)
 		a.ui.FollowUp(none.Hints.Other)

@@ -104,7 +104,7 @@ func (n notifier) check(ctx context.Context, failure error) status.Checked {
 	if first.Err != nil {
 		return n.unchecked(first.Err)
 	}
-	checked := n.checkTwice(first, look)
+	checked := n.confirmedCheck(first, look)
 	if none, ok := nothingToWatch(first, checked); ok {
 		checked.Findings = slices.Insert(checked.Findings, 0, none)
 	}

@@ -56,7 +56,7 @@ func (b *Backend) Inspect(ctx context.Context, names ...string) (list []backend.
 			return nil, err
 		}
 		list = append(list, statuses...)
-		if len(statuses[0].Problems) > 0 { // a silent server must not delay each batch
+		if statuses[0].ServiceProblem != "" { // a silent server must not delay each batch
 			late = lateLimit
 		}
 	}
@@ -81,7 +81,7 @@ func (b *Backend) inspect(ctx context.Context, names []string, late time.Duratio
 	if _, err := agreed(b, answers); err != nil {
 		return nil, err
 	}
-	problems := b.problems(answers)
+	problem := b.problem(answers)
 	for i, name := range names {
 		var views []answer[redis.Reply]
 		for _, a := range answers {
@@ -91,14 +91,17 @@ func (b *Backend) inspect(ctx context.Context, names []string, late time.Duratio
 			views = append(views, a)
 		}
 		s := b.status(name, keys[i*keyIndex], views)
-		s.Problems = append(s.Problems, problems...)
+		if problem != "" {
+			s.Problems = append(s.Problems, problem)
+			s.ServiceProblem = problem
+		}
 		list = append(list, s)
 	}
 	return list, nil
 }
 
-// problems returns one line about the servers that failed, if there are any.
-func (b *Backend) problems(answers []answer[redis.Reply]) []string {
+// problem returns one line about the servers that failed, if there are any.
+func (b *Backend) problem(answers []answer[redis.Reply]) string {
 	var errs []string
 	for _, a := range answers {
 		if a.err != nil {
@@ -106,9 +109,9 @@ func (b *Backend) problems(answers []answer[redis.Reply]) []string {
 		}
 	}
 	if errs == nil {
-		return nil
+		return ""
 	}
-	return []string{fmt.Sprintf("%d of the %d servers do not work: %s", len(errs), len(b.servers), strings.Join(errs, "; "))}
+	return fmt.Sprintf("%d of the %d servers do not work: %s", len(errs), len(b.servers), strings.Join(errs, "; "))
 }
 
 // status combines the answers of all servers about one lock.

@@ -29,6 +29,9 @@ func (s sight) witnessFor(t topic) Host {
 	if t.isCrontab() {
 		return Host{Name: s.host.Name, PIDNS: s.Linted.Reader}
 	}
+	if t == degraded {
+		return degradedWitness
+	}
 	return s.host
 }
 

@@ -41,16 +41,22 @@ func topicOf(f status.Finding) topic {
 	if f.Mistake != "" {
 		return topic{crontabPrefix + f.Mistake, true}
 	}
+	if f.Kind == status.Degraded {
+		return degraded
+	}
 	if f.Kind == status.OtherZone {
 		return topic{f.Lock + zoneSuffix, true}
 	}
 	return topic{f.Lock, f.Kind&(status.Problem|status.Unchecked|status.Unwritable) != 0}
 }
 
-// name returns the name of the lock or the crontab line.
+// name returns the name of the lock, the crontab line or the service.
 func (t topic) name() string {
 	if t.isCrontab() {
 		return t.crontabLine()
+	}
+	if t == degraded {
+		return degradedName
 	}
 	return strings.TrimSuffix(t.Lock, zoneSuffix)
 }
@@ -96,7 +102,7 @@ func restOf(faults []fault) rest {
 		if kinds&status.AnyFailure != 0 {
 			kinds |= status.AnyFailure
 		}
-		if !f.onlyHere() {
+		if f.countsInDigest() {
 			lines = append(lines, fmt.Sprintf("%d %s", kinds, f.Lock))
 		}
 	}
@@ -153,7 +159,7 @@ const headSize = 160
 func (m memory) with(entries []entry) memory {
 	rank := func(e entry) int {
 		switch {
-		case e.Lock == "":
+		case e.Lock == "", e.topic == degraded:
 			return 0
 		case e.hasWitness():
 			return 1

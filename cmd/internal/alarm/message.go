@@ -3,8 +3,10 @@ package alarm
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/dlock/dlock/cmd/internal/show/status"
 	"github.com/dlock/dlock/internal/text"
@@ -76,9 +78,17 @@ func (c Check) hints(found []status.Finding) (lines []string) {
 	return lines
 }
 
+// age orders the faults of a message. A server that is down comes last, since the jobs still run without it.
+func (f fault) age() time.Duration {
+	if f.topic == degraded {
+		return math.MaxInt64
+	}
+	return f.findings[0].Ago
+}
+
 // items returns the faults, the newest first.
 func (c Check) items(faults []fault) (items []item) {
-	byAge := func(a, b fault) int { return cmp.Compare(a.findings[0].Ago, b.findings[0].Ago) }
+	byAge := func(a, b fault) int { return cmp.Compare(a.age(), b.age()) }
 	for _, f := range slices.SortedStableFunc(slices.Values(faults), byAge) {
 		found := f.findings
 		if more := len(found) - mostLines; more > 0 {
@@ -101,8 +111,11 @@ func (c Check) item(found ...status.Finding) item {
 			full = append(full, c.clean(logged))
 		}
 	}
-	name := c.clean(cmp.Or(found[0].Lock, "the check itself"))
-	return item{name: name, brief: strings.Join(brief, "\n"), full: strings.Join(full, "\n"), findings: found}
+	name := cmp.Or(found[0].Lock, "the check itself")
+	if found[0].Kind == status.Degraded {
+		name = degradedName
+	}
+	return item{name: c.clean(name), brief: strings.Join(brief, "\n"), full: strings.Join(full, "\n"), findings: found}
 }
 
 // counts returns a text such as "1 new alarm, 2 recovered".
@@ -148,6 +161,8 @@ func (e endedAlarm) describe() (words string) {
 		words = "recovered: the check and its lock service are working again"
 	case e.Lock == "":
 		words = "recovered: the check has found a job to watch"
+	case e.topic == degraded:
+		words = "recovered: all its servers are working again"
 	case e.isCrontab():
 		words = "recovered: dlock lint no longer finds this error on " + e.Witness.Name
 	case e.name() != e.Lock:

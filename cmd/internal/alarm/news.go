@@ -24,14 +24,22 @@ type fault struct {
 }
 
 func faultsOf(found []status.Finding) (faults []fault) {
+	index := map[topic]int{}
 	for _, f := range found {
-		if len(faults) == 0 || faults[len(faults)-1].topic != topicOf(f) {
-			faults = append(faults, fault{topic: topicOf(f)})
+		t := topicOf(f)
+		i, known := index[t]
+		if !known {
+			i = len(faults)
+			index[t] = i
+			faults = append(faults, fault{topic: t})
 		}
-		last := &faults[len(faults)-1]
-		last.findings = append(last.findings, f)
+		faults[i].findings = append(faults[i].findings, f)
 	}
 	return faults
+}
+
+func indexOf(faults []fault, t topic) int {
+	return slices.IndexFunc(faults, func(f fault) bool { return f.topic == t })
 }
 
 func (f fault) kinds() (all status.Kind) {
@@ -42,6 +50,9 @@ func (f fault) kinds() (all status.Kind) {
 }
 
 func (f fault) onlyHere() bool { return f.findings[0].OnlyHere }
+
+// countsInDigest reports whether every check finds the fault, on any host and with any release.
+func (f fault) countsInDigest() bool { return !f.onlyHere() && f.topic != degraded }
 
 // hasOtherKind reports whether a finding has none of the delivered kinds.
 func (f fault) hasOtherKind(delivered status.Kind) bool {
@@ -103,7 +114,7 @@ func (s sight) compare(old memory) (n news, next memory) {
 		if old.Marked { // the last message may have told its end
 			e.Kinds = 0
 		}
-		if i := slices.IndexFunc(faults, func(f fault) bool { return f.topic == e.topic }); i >= 0 {
+		if i := indexOf(faults, e.topic); i >= 0 {
 			entries = append(entries, s.found(e, faults[i]))
 			continue
 		}
@@ -123,7 +134,7 @@ func (s sight) compare(old memory) (n news, next memory) {
 	next = old.with(entries)
 	next.Marked = false
 	if s.seesJobs() {
-		next.Rest = restOf(next.unlisted(faults))
+		next.Rest = restOf(next.unlisted(s.asCounted(faults, old)))
 	}
 	s.classify(&n, faults, old, next)
 	n.reminder = (remind || old.Marked) && len(n.open)+len(n.elsewhere) > 0
@@ -136,14 +147,11 @@ func (s sight) compare(old memory) (n news, next memory) {
 // classify adds each fault to the alarms, the changed or the open ones.
 func (s sight) classify(n *news, faults []fault, old, next memory) {
 	wasFull := old.Rest.Count > 0 && s.seesJobs()
-	present := restOf(old.unlisted(faults))
-	if wasFull {
-		n.restGrown = present.Count - old.Rest.Count
-	}
+	present := restOf(old.unlisted(s.asCounted(faults, old)))
 	for _, f := range faults {
 		e, listed := old.find(f.topic)
 		_, hasRoom := next.find(f.topic)
-		inDigest := wasFull && !listed && !f.onlyHere()
+		inDigest := wasFull && !listed && f.countsInDigest()
 		wouldRepeat := f.onlyHere() && !hasRoom // at each check, so it waits for the reminder
 		switch {
 		case inDigest && present != old.Rest:
@@ -154,6 +162,9 @@ func (s sight) classify(n *news, faults []fault, old, next memory) {
 			n.alarms = append(n.alarms, f)
 		}
 	}
+	if wasFull {
+		n.restGrown = min(present.Count-old.Rest.Count, len(n.changed)) // a further copy is no news
+	}
 }
 
 // found returns the entry of a fault that is present.
@@ -161,6 +172,9 @@ func (s sight) found(e entry, f fault) entry {
 	e.Kinds |= f.kinds()
 	e.Clear = 0
 	e.Since = cmp.Or(e.Since, s.now)
+	if f.topic == degraded {
+		return s.witnessed(e)
+	}
 	if f.onlyHere() {
 		e.Witness = s.witnessFor(e.topic)
 		e.Seen = s.now
@@ -173,7 +187,7 @@ func (s sight) notFound(e entry, remind bool) (entry, ending) {
 	ofOtherHost := e.hasWitness() && e.Witness != s.witnessFor(e.topic)
 	isOwnJob := !e.Unsteady && slices.Contains(s.Own, e.Lock) && s.Jobs[e.Lock] == 0
 	switch {
-	case !e.isOutage() && !s.seesJobs():
+	case !e.isOutage() && !s.seesJobs(), s.mayBeCopy(e):
 		return e, notEnded
 	case ofOtherHost, isOwnJob:
 		if remind && s.now.since(e.Seen) >= witnessGone {

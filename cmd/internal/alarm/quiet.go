@@ -4,28 +4,39 @@ import (
 	"bytes"
 	"context"
 	"slices"
+
+	"github.com/dlock/dlock/cmd/internal/show/status"
 )
 
-// endsQuietly completes a check without the lock, if it has nothing to send and would change no memory. After anything
-// else, including an error, the check has to take the lock and look again.
-func (c Check) endsQuietly(ctx context.Context) bool {
+// tryQuietly completes a check without the lock, if it has nothing to send and would change no memory. After anything
+// else, including an error, the check has to take the lock and look again. It then sends the confirmed findings
+// even if they have ended by then, since no other check may have seen them.
+func (c Check) tryQuietly(ctx context.Context) (confirmed []status.Finding, done bool) {
 	if c.Shared == nil || slices.ContainsFunc(c.Local, func(s Store) bool { return hasAlarms(ctx, s) }) {
-		return false
+		return nil, false
 	}
 	stored, err := c.Shared.Peek(ctx)
 	if err != nil {
-		return false
+		return nil, false
 	}
 	now := seconds(stored.Now.Unix())
 	old := decode(stored.Text, now)
 	if old.Greeted == 0 || old.Marked {
-		return false
+		return nil, false
 	}
 	seen := c.Look(ctx, nil)
 	n, next := c.compare(seen, now, old)
 	if seen.Jobs == nil || !n.isEmpty() || !bytes.Equal(next.encode(), stored.Text) {
-		return false
+		return n.ofLocks(), false
 	}
 	// The write keeps the memory from expiring, and notices a service on which no job could start.
-	return c.Shared.Rewrite(ctx, stored) == nil
+	return nil, c.Shared.Rewrite(ctx, stored) == nil
+}
+
+// ofLocks returns the new findings that concern a lock, and not the check itself or its service.
+func (n news) ofLocks() (found []status.Finding) {
+	for _, f := range slices.Concat(n.alarms, n.changed) {
+		found = append(found, f.findings...)
+	}
+	return slices.DeleteFunc(found, func(f status.Finding) bool { return f.Lock == "" })
 }

@@ -26,6 +26,7 @@ type Checked struct {
 	Jobs     map[string]int    // the number of watched jobs of each lock. A named lock has at least one
 	Own      []string          // the locks of the jobs under which the check runs
 	GoodRuns map[string]string // for the recovery message of each lock: when and where it last ran successfully
+	Degraded []string          // the locks that were read while some servers didn't work
 	Linted   Linted
 }
 
@@ -37,9 +38,13 @@ type Suggester func(subcommand string, args ...string) string
 // finding makes that job fail.
 func (r Report) Check(suggest Suggester) Checked {
 	c := Checked{Jobs: map[string]int{}, GoodRuns: map[string]string{}}
-	for _, s := range r.Locks {
+	locks, serviceProblem := splitServiceProblem(r.Locks)
+	for _, s := range locks {
 		if schedule.IsAlarmLock(s.Name) {
 			continue
+		}
+		if s.ServiceProblem != "" {
+			c.Degraded = append(c.Degraded, s.Name)
 		}
 		jobs := periodicJobs(s)
 		c.GoodRuns[s.Name] = r.goodRun(s, jobs)
@@ -58,13 +63,24 @@ func (r Report) Check(suggest Suggester) Checked {
 		}
 		onlyHere := hasLocalProblem(s)
 		for _, problem := range problems(s) {
-			c.Findings = append(c.Findings, Finding{Lock: s.Name, Kind: Problem, Text: "problem: " + problem, OnlyHere: onlyHere})
+			c.Findings = append(c.Findings, Finding{
+				Lock: s.Name, Kind: Problem, Subject: withoutNumbers(problem), Text: "problem: " + problem, OnlyHere: onlyHere,
+			})
 		}
 		if i := slices.IndexFunc(jobs, func(job schedule.Health) bool { return job.OtherZone != nil }); i >= 0 {
 			c.Findings = append(c.Findings, r.zoneFinding(s, *jobs[i].OtherZone, suggest))
 		}
 	}
+	if serviceProblem != "" {
+		c.Findings = append(c.Findings, serviceFinding(serviceProblem, suggest))
+	}
 	return c
+}
+
+// withoutNumbers removes the words of a problem that change from one look to the next, such as durations.
+func withoutNumbers(problem string) string {
+	hasDigit := func(word string) bool { return strings.ContainsAny(word, "0123456789") }
+	return strings.Join(slices.DeleteFunc(strings.Fields(problem), hasDigit), " ")
 }
 
 // goodRun describes the newest run that shows a lock to be healthy, or returns "".

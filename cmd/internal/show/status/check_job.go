@@ -19,7 +19,10 @@ func RepeatHint(suggest Suggester) string {
 // jobFinding describes a job that has a bad result or fails repeatedly.
 func (r Report) jobFinding(s backend.Status, job schedule.Health, suggest Suggester) Finding {
 	result := resultOfJob(job)
-	f := Finding{Lock: s.Name, Kind: result.kind(), Ago: job.Events[0].Ago, Hints: r.hints(s, job, suggest), Log: describeLog(job.Log)}
+	f := Finding{
+		Lock: s.Name, Kind: result.kind(), Subject: job.Period, Ago: job.Events[0].Ago,
+		Hints: r.hints(s, job, suggest), Log: describeLog(job.Log),
+	}
 	if job.Overdue {
 		f.Ago = -job.In
 	}

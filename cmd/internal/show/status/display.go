@@ -88,6 +88,10 @@ func (d *Display) lines(sc terminal.Screen) []string {
 // summary counts the locks, since a small window may not show all of them.
 func summary(list []backend.Status) string {
 	held, waiting, failed, troubles := 0, 0, 0, 0
+	list, serviceProblem := splitServiceProblem(list)
+	if serviceProblem != "" {
+		troubles++
+	}
 	for _, s := range list {
 		if len(s.Holders) > 0 {
 			held++

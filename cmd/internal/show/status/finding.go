@@ -25,6 +25,7 @@ const (
 	Unchecked  // the lock service fails, or its settings are unusable
 	Unwritable // the lock service can be read, but refuses the check's own lock or memory
 	OtherZone  // hosts start a job in different time zones
+	Degraded   // the lock service works, but some of its servers don't
 
 	AnyFailure = Failed | TimedOut | Crashed
 )
@@ -34,6 +35,7 @@ type Finding struct {
 	Lock     string // empty if it concerns the whole check
 	Text     string
 	Kind     Kind
+	Subject  string        // tells apart the jobs of a lock, and its problems
 	Ago      time.Duration // since the run or the missed time, or 0
 	OnlyHere bool          // other hosts cannot see this problem
 	Mistake  string        // of --lint: a rule, a blank, and a lock or a schedule. Lock is then FILE:LINE

@@ -48,6 +48,10 @@ func tableLines(sc terminal.Screen, list []backend.Status) []string {
 		return []string{"no lock is held or waited for"}
 	}
 	t := &terminal.Table{Columns: tableColumns}
+	list, serviceProblem := splitServiceProblem(list)
+	if serviceProblem != "" {
+		t.Rows = problemRows(sc, serviceProblem)
+	}
 	for s := range unusedLast(list) {
 		for _, h := range s.Holders {
 			t.Rows = append(t.Rows, terminal.Row{Cells: append(holderCells(s, h), lockCells(s)...)})
@@ -56,12 +60,17 @@ func tableLines(sc terminal.Screen, list []backend.Status) []string {
 			t.Rows = append(t.Rows, terminal.Row{Cells: append(freeCells(s), lockCells(s)...)})
 		}
 		for _, problem := range problems(s) {
-			for _, line := range sc.Wrap("  ! ", text.Safe(problem), len("  ! ")) {
-				t.Rows = append(t.Rows, terminal.Row{Note: terminal.Cell{Text: line, Style: terminal.Red}})
-			}
+			t.Rows = append(t.Rows, problemRows(sc, problem)...)
 		}
 	}
 	return t.Lines(sc)
+}
+
+func problemRows(sc terminal.Screen, problem string) (rows []terminal.Row) {
+	for _, line := range sc.Wrap("  ! ", text.Safe(problem), len("  ! ")) {
+		rows = append(rows, terminal.Row{Note: terminal.Cell{Text: line, Style: terminal.Red}})
+	}
+	return rows
 }
 
 // unusedLast moves the locks that only remember a run to the end, since a small window may not show all locks.

@@ -1,0 +1,46 @@
+package alarm
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dlock/dlock/cmd/internal/show/status"
+)
+
+func TestServerThatIsDownIsOneAlarm(t *testing.T) {
+	simulate(t, func(f *fleet) {
+		f.others = []status.Finding{{Kind: status.Degraded, Text: "a server is down"}}
+		f.round()
+		f.want("1 new alarm")
+		f.shared.locks = 0
+		f.pass(time.Hour, nil)
+		f.want()
+		if f.shared.locks > int(time.Hour/calm) {
+			t.Errorf("checks without news took the lock %d times in an hour", f.shared.locks)
+		}
+		f.pass(day, nil)
+		f.want("reminder, 1 alarm still open")
+		f.others = nil
+		f.pass(calm, nil)
+		f.want()
+		f.round()
+		if message := f.want("1 recovered"); !strings.Contains(message, "the lock service: recovered") {
+			t.Error(message)
+		}
+	})
+}
+
+func TestFailedJobComesBeforeAServerThatIsDown(t *testing.T) {
+	simulate(t, func(f *fleet) {
+		excerpt := strings.Repeat("e", mostBytes-findingSize)
+		f.others = []status.Finding{
+			{Kind: status.Degraded, Text: strings.Repeat("d", findingSize)},
+			{Lock: "job", Kind: status.Failed, Text: "failed", Ago: time.Minute, Log: []string{excerpt}},
+		}
+		f.round()
+		if message := f.want("2 new alarms"); !strings.Contains(message, excerpt) || !strings.Contains(message, "More alarms: the lock service") {
+			t.Error(message)
+		}
+	})
+}
