@@ -26,7 +26,10 @@ func (b bucket) dump(t *testing.T, place int) []entry { return readTree(t, b.Fil
 // restore sends requests, since a file that is written directly would have no ETag.
 func (b bucket) restore(t *testing.T, place int, s *sample) {
 	signer := v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true })
-	keys := aws.Credentials{AccessKeyID: s3test.Access, SecretAccessKey: s3test.Secret}
+	server, err := url.Parse(b.URL(""))
+	check(t, err)
+	secret, _ := server.User.Password()
+	keys := aws.Credentials{AccessKeyID: s3test.Access, SecretAccessKey: secret}
 	for _, e := range s.Entries {
 		object := url.URL{Scheme: "http", Host: b.Addr(), Path: "/locks/" + placeName(place) + "/" + e.Key}
 		req, err := http.NewRequest(http.MethodPut, object.String(), strings.NewReader(e.Value))

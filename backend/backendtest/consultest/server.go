@@ -20,7 +20,7 @@ import (
 	"github.com/dlock/dlock/backend/backendtest/internal/datadir"
 )
 
-// Version is the Consul that the tests run.
+// Version is the Consul that the tests build.
 const Version = "1.14.3"
 
 // Server is one Consul server on loopback ports.
@@ -78,8 +78,11 @@ data_dir = %q
 server = true
 bootstrap_expect = %d
 bind_addr = "127.0.0.1"
-ports { http = %d, server = %d, serf_lan = %d, serf_wan = %d, dns = -1, grpc = -1, grpc_tls = -1 }
+ports { http = %d, server = %d, serf_lan = %d, serf_wan = %d, dns = -1, grpc = -1 }
 `, s.Port, filepath.Join(s.Dir, "data"), servers, s.Port, s.Port+1, s.Port+2, s.Port+3)
+	if hasGRPCTLS(t) {
+		text = strings.Replace(text, "grpc = -1", "grpc = -1, grpc_tls = -1", 1)
+	}
 	s.args = []string{"agent"}
 	for i, settings := range append([]string{text}, settings...) {
 		file := filepath.Join(s.Dir, fmt.Sprintf("%d.hcl", i))
@@ -203,15 +206,6 @@ func Leader(t testing.TB, servers []*Server) (leader *Server, others []*Server) 
 		t.Fatalf("none of the servers is the leader %s", addr)
 	}
 	return leader, others
-}
-
-// Program returns the path of consul. It is built once, which takes some minutes, and
-// kept in the user's cache directory.
-func Program(t testing.TB) string {
-	t.Helper()
-	return daemon.Cached(t, "consul-"+Version, func(path string) error {
-		return daemon.Build(path, "consul", "github.com/hashicorp/consul")
-	})
 }
 
 // Wipe kills the server, and starts it with the same ports and without its data.

@@ -7,9 +7,9 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"syscall"
 	"testing"
 
+	"github.com/dlock/dlock/backend/backendtest/internal/cache"
 	"github.com/dlock/dlock/internal/integration"
 )
 
@@ -73,41 +73,9 @@ func Module(name string) (string, error) {
 func Cached(t testing.TB, name string, make func(path string) error) string {
 	t.Helper()
 	integration.Needs(t, name)
-	path, err := cached(name, make)
+	path, err := cache.Get(name, make)
 	if err != nil {
 		t.Fatalf("%s could not be made: %v", name, err)
 	}
 	return path
-}
-
-func cached(name string, make func(path string) error) (string, error) {
-	cache, err := os.UserCacheDir()
-	if err != nil {
-		return "", err
-	}
-	path := filepath.Join(cache, "dlock-test", name)
-	if _, err := os.Stat(path); err == nil {
-		return path, nil
-	}
-	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-		return "", err
-	}
-	guard, err := os.OpenFile(path+".lock", os.O_CREATE|os.O_RDWR, 0o600)
-	if err != nil {
-		return "", err
-	}
-	defer guard.Close()
-	if err := syscall.Flock(int(guard.Fd()), syscall.LOCK_EX); err != nil {
-		return "", err
-	}
-	if _, err := os.Stat(path); err == nil {
-		return path, nil
-	}
-	if err := os.RemoveAll(path + ".new"); err != nil { // of a process that was killed
-		return "", err
-	}
-	if err := make(path + ".new"); err != nil {
-		return "", err
-	}
-	return path, os.Rename(path+".new", path)
 }

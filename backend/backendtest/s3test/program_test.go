@@ -6,10 +6,14 @@ import (
 	"testing"
 )
 
-// TestProgram builds versitygw, where that has not been done.
+// TestProgram installs or builds the server. The make targets run it first, so that no test runs beside the compiler.
 func TestProgram(t *testing.T) {
-	out, err := exec.Command(Program(t), "--help").CombinedOutput()
-	if err != nil || !strings.Contains(string(out), "posix") {
+	program, ok := anyMinIO.Find(t)
+	if !ok {
+		program = Program(t)
+	}
+	out, err := exec.Command(program, "--help").CombinedOutput()
+	if err != nil || !strings.Contains(string(out), "COMMANDS:") {
 		t.Errorf("%v\n%s", err, out)
 	}
 }

@@ -1,6 +1,7 @@
 // Package s3test starts real S3 servers for tests. Each keeps its objects in a directory, and ends with the test.
 //
 // The server is versitygw. With DLOCK_TEST_S3=minio or seaweedfs, it is the program minio or weed from PATH.
+// With DLOCK_TEST_ANY_VERSION=1, a MinIO from PATH or conda-forge saves the time for building versitygw.
 package s3test
 
 import (
@@ -11,6 +12,7 @@ import (
 
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/daemon"
+	"github.com/dlock/dlock/backend/backendtest/internal/prebuilt"
 )
 
 // The keys of the only user.
@@ -24,12 +26,15 @@ const (
 	version = "v1.8.0" // of versitygw
 )
 
+var anyMinIO = prebuilt.Server{Pinned: "versitygw-" + version, Program: "minio", Package: "minio-server=2025.01.20.14.49.07"}
+
 // Server is one server on a loopback port, with one bucket.
 type Server struct {
 	*daemon.Daemon // the one that was started last
 
 	t      testing.TB
 	kind   string // DLOCK_TEST_S3
+	minio  string // the program, if kind is minio
 	port   int
 	dir    string
 	secret string
@@ -40,6 +45,12 @@ type Server struct {
 func Start(t testing.TB, args ...string) *Server {
 	t.Helper()
 	s := &Server{t: t, kind: os.Getenv("DLOCK_TEST_S3"), port: daemon.FreePort(t, 1, 2, 3, 4, 5, 6, 7), dir: daemon.Dir(t), secret: Secret, args: args}
+	if s.kind == "minio" {
+		s.minio = daemon.Find(t, "minio", "make test-versions")
+	} else if path, ok := anyMinIO.Find(t); ok {
+		s.kind = "minio"
+		s.minio = path
+	}
 	if s.kind != "" {
 		s.secret += "-key" // MinIO demands eight characters
 	} else if err := os.MkdirAll(s.File(""), 0o755); err != nil {
@@ -91,7 +102,7 @@ func (s *Server) URL(prefix string) string {
 // Program returns the path of versitygw. It is built once, which takes minutes, and kept in the user's cache directory.
 func Program(t testing.TB) string {
 	t.Helper()
-	dir := daemon.Cached(t, "versitygw-"+version, func(path string) error {
+	dir := daemon.Cached(t, anyMinIO.Pinned, func(path string) error {
 		return daemon.Install(path, "github.com/versity/versitygw/cmd/versitygw@"+version)
 	})
 	return filepath.Join(dir, "versitygw")

@@ -27,7 +27,7 @@ func (s *Server) command() []string {
 	case "minio":
 		return []string{
 			"env", "MINIO_UPDATE=off", "MINIO_BROWSER=off", "MINIO_CALLHOME_ENABLE=off", "MINIO_ROOT_USER=" + Access, "MINIO_ROOT_PASSWORD=" + s.secret,
-			daemon.Find(s.t, "minio", "make test-versions"), "server", "--quiet", "--certs-dir", filepath.Join(s.dir, "certs"), "--address", s.Addr(), data,
+			s.minio, "server", "--quiet", "--certs-dir", filepath.Join(s.dir, "certs"), "--address", s.Addr(), data,
 		}
 	case "seaweedfs":
 		return s.seaweedFS()
