@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -15,35 +16,39 @@ import (
 // TestSeveralLocksUnderKills lets 20 processes take random subsets of five locks, named in random order. Some are
 // killed during their command, and some while they wait with a part of their locks. A deadlock exceeds --wait.
 //
-// It runs alone, because these processes, on three services at once, would starve the servers of other tests.
+// It runs alone and on one service at a time, because these processes would starve the servers of other tests.
 func TestSeveralLocksUnderKills(t *testing.T) {
-	together(t, map[string]func(testing.TB) place{
-		"file": func(testing.TB) place { return directory }, "redis": redisDatabase, "postgres": postgresDatabase,
-	}, func(t *testing.T, start func(testing.TB) place) {
-		const processes, rounds = 20, 3
-		dir := t.TempDir()
-		url := start(t)(dir, 1)
-		var all sync.WaitGroup
-		for p := range processes {
-			random := rand.New(rand.NewPCG(41, uint64(p)))
-			all.Go(func() {
-				for round := range rounds {
-					killAt := ""
-					if round == 1 && p < 6 {
-						killAt = []string{"inside", "waiting"}[p%2]
-					}
-					runWithSeveralLocks(t, dir, url, random, killAt)
+	for _, b := range backends {
+		if isTestedInDepth(b.name) && slices.Contains([]string{"file", "redis", "postgres"}, b.name) {
+			t.Run(b.name, func(t *testing.T) { testSeveralLocks(t, b.start) })
+		}
+	}
+}
+
+func testSeveralLocks(t *testing.T, start func(testing.TB) place) {
+	const processes, rounds = 20, 3
+	dir := t.TempDir()
+	url := start(t)(dir, 1)
+	var all sync.WaitGroup
+	for p := range processes {
+		random := rand.New(rand.NewPCG(41, uint64(p)))
+		all.Go(func() {
+			for round := range rounds {
+				killAt := ""
+				if round == 1 && p < 6 {
+					killAt = []string{"inside", "waiting"}[p%2]
 				}
-			})
-		}
-		all.Wait()
-		if faults, err := os.ReadFile(filepath.Join(dir, "faults")); err == nil {
-			t.Errorf("overlaps:\n%s", faults)
-		}
-		if n := strings.Count(read(t, filepath.Join(dir, "done")), "\n"); n < processes*(rounds-1) {
-			t.Errorf("only %d commands ran to their end", n)
-		}
-	})
+				runWithSeveralLocks(t, dir, url, random, killAt)
+			}
+		})
+	}
+	all.Wait()
+	if faults, err := os.ReadFile(filepath.Join(dir, "faults")); err == nil {
+		t.Errorf("overlaps:\n%s", faults)
+	}
+	if n := strings.Count(read(t, filepath.Join(dir, "done")), "\n"); n < processes*(rounds-1) {
+		t.Errorf("only %d commands ran to their end", n)
+	}
 }
 
 // runWithSeveralLocks runs one dlock. If killAt is set, it kills dlock when this word appears, or else in its command.

@@ -1,13 +1,13 @@
+//go:build testall
+
 package testscripts
 
 import (
 	"bytes"
 	"encoding/json"
-	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -16,67 +16,6 @@ import (
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/internal/integration"
 )
-
-// wallClock finds code that turns the wall clock into a number, or removes the monotonic part of a time.
-var wallClock = regexp.MustCompile(`\.Unix(Milli|Micro|Nano)?\(\)|\.Round\(0\)|time\.Parse\(|time\.Unix`)
-
-// wallClockFiles may use the wall clock, but not for the end of a lease.
-var wallClockFiles = map[string]string{
-	"../backend/file/period.go":                       "the starts of periodic jobs",
-	"../backend/file/boot.go":                         "last runs before a reboot, and the first fencing token after it",
-	"../backend/zookeeper/inspect.go":                 "times to show",
-	"../backend/zookeeper/serverclock.go":             "times to show, and periods",
-	"../backend/zookeeper/period.go":                  "the starts of periodic jobs",
-	"../backend/redis/period.go":                      "the starts of periodic jobs",
-	"../backend/redlock/period.go":                    "the starts of periodic jobs",
-	"../backend/tair/period.go":                       "the starts of periodic jobs",
-	"../backend/etcd/period.go":                       "the starts of periodic jobs",
-	"../backend/consul/period.go":                     "the starts of periodic jobs",
-	"../backend/mysql/period.go":                      "the starts of periodic jobs",
-	"../backend/postgres/check.go":                    "the time of the server in dlock doctor",
-	"../backend/postgres/tls.go":                      "a moment in the past, which cancels a read",
-	"../backend/record/httpclock.go":                  "times to show, and the last run",
-	"../backend/kubernetes/lease.go":                  "whether a holder crashed more than a minute ago, by the clock of the API servers",
-	"../backend/record/period.go":                     "the starts of periodic jobs",
-	"../backend/kubernetes/plugin.go":                 "the end of credentials",
-	"../backend/kubernetes/version.go":                "when a Lease was renewed, by the clock of the API servers",
-	"../backend/kubernetes/period.go":                 "the starts of periodic jobs",
-	"../internal/locks/schedule/job.go":               "the starts of periodic jobs",
-	"../internal/boottime/virtualtime/virtualtime.go": "the simulated clock of tests",
-	"../internal/proc/proc_darwin.go":                 "macOS dates the start of a process by it",
-	"../internal/locks/schedule/store.go":             "the starts of periodic jobs",
-	"../internal/locks/schedule/order.go":             "the order of runs with --replace",
-	"../internal/locks/schedule/notes.go":             "the history of periodic jobs",
-	"../internal/locks/schedule/window.go":            "calendar periods",
-	"../cmd/internal/alarm/ledger.go":                 "the times of alarms and reminders",
-	"../cmd/internal/alarm/quiet.go":                  "the times of alarms and reminders",
-	"../internal/locks/schedule/watch.go":             "the starts of periodic jobs",
-	"../cmd/internal/show/status/prometheus.go":       "times to show",
-	"../internal/locks/acquire/unordered.go":          "which run with --replace is newer, on a service without a queue",
-}
-
-// TestNoDeadlineByTheWallClock reads the code, because a test cannot set the clock of the machine.
-func TestNoDeadlineByTheWallClock(t *testing.T) {
-	err := filepath.WalkDir("..", func(path string, entry fs.DirEntry, err error) error {
-		if err != nil || entry.IsDir() || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") ||
-			strings.HasPrefix(path, "../backend/backendtest/") || wallClockFiles[path] != "" {
-			return err
-		}
-		text, err := os.ReadFile(path)
-		if err != nil {
-			return err
-		}
-		for i, line := range strings.Split(string(text), "\n") {
-			if wallClock.MatchString(line) && !strings.Contains(line, "backend.ClockCheck(") && !strings.Contains(line, "showHolder(") {
-				t.Errorf("%s:%d uses the wall clock: %s", path, i+1, strings.TrimSpace(line))
-			}
-		}
-		return nil
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 // TestOncePerWithDifferentClocks runs the same job on two hosts, as cron does. The clock of one host is 20 seconds
 // ahead. Each period must have one run, also if the host that runs the job crashes. Only "make full" runs it, since it

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/dlock/dlock/backend/backendtest"
+	"github.com/dlock/dlock/backend/backendtest/relay"
 	"github.com/dlock/dlock/internal/proc"
 )
 
@@ -25,21 +26,6 @@ func cmdCode(ts *testscript.TestScript, neg bool, args []string) {
 		ts.Fatalf("usage: code N command [arg…]")
 	}
 	wantCode(ts, args[0], ts.Exec(args[1], args[2:]...))
-}
-
-// cmdRetryLost is exec, but repeats a command that exits with 76. On a busy machine, a lease of a second can end before
-// dlock acquire has printed its token.
-func cmdRetryLost(ts *testscript.TestScript, neg bool, args []string) {
-	if neg || len(args) < 1 {
-		ts.Fatalf("usage: retry-lost command [arg…]")
-	}
-	var err error
-	backendtest.Poll(patience, func() bool {
-		err = ts.Exec(args[0], args[1:]...)
-		exit, failed := errors.AsType[*exec.ExitError](err)
-		return !failed || exit.ExitCode() != 76
-	})
-	ts.Check(err)
 }
 
 // wantCode fails unless err tells of the exit code want.
@@ -144,6 +130,7 @@ func cmdFields(ts *testscript.TestScript, neg bool, args []string) {
 type background struct {
 	env       []string
 	processes map[string]*process
+	relays    []*relay.Relay
 }
 
 type backgroundKey struct{}

@@ -52,6 +52,26 @@ var (
 	urlHost   = regexp.MustCompile(`\w://(?:[^\s/?@]*@)?([\w.-]+)`)
 )
 
+// pageServers maps the servers that pages name to a function that starts one and returns its URL.
+var pageServers = map[string]func(*testing.T) string{
+	"redis://redis.example":    func(t *testing.T) string { return redistest.Start(t).URL() },
+	"zk://zk1,zk2,zk3":         func(t *testing.T) string { return zktest.Start(t).URL() },
+	"consul://localhost:8500":  func(t *testing.T) string { return consultest.Start(t).URL() },
+	"etcd://etcd1,etcd2,etcd3": func(t *testing.T) string { return etcdtest.Start(t).URL() },
+	"mysql://dlock@db.example/locks?defaults-file=/etc/dlock/my.cnf": func(t *testing.T) string { return mysqlDatabase("mode=table")(t)("", 1) },
+	"postgres://dlock@db.example:5432/locks":                         func(t *testing.T) string { return postgresDatabase(t)("", 1) },
+}
+
+// namesServer reports whether a recipe needs a lock server, or starts one itself.
+func namesServer(text string) bool {
+	for url := range pageServers {
+		if strings.Contains(text, url) {
+			return true
+		}
+	}
+	return strings.Contains(text, "redis-server")
+}
+
 // copyProgram puts dlock where make build would.
 const copyProgram = `cp "$(command -v dlock)" dlock`
 
@@ -70,12 +90,6 @@ func withServices(t *testing.T, dir, text string) string {
 		start func() string
 	}{
 		{"7379", func() string { return strconv.Itoa(daemon.FreePort(t)) }}, // first, since other replacements contain numbers
-		{"redis://redis.example", func() string { return redistest.Start(t).URL() }},
-		{"zk://zk1,zk2,zk3", func() string { return zktest.Start(t).URL() }},
-		{"consul://localhost:8500", func() string { return consultest.Start(t).URL() }},
-		{"etcd://etcd1,etcd2,etcd3", func() string { return etcdtest.Start(t).URL() }},
-		{"mysql://dlock@db.example/locks?defaults-file=/etc/dlock/my.cnf", func() string { return mysqlDatabase("mode=table")(t)("", 1) }},
-		{"postgres://dlock@db.example:5432/locks", func() string { return postgresDatabase(t)("", 1) }},
 		{"{0}", func() string { return "deploy" }},
 		{"--strict %s", func() string { return "--strict deploy/crontab" }},
 		{"deploy/crontab", func() string { return savedCrontab(t, dir) }},
@@ -89,6 +103,11 @@ func withServices(t *testing.T, dir, text string) string {
 	} {
 		if strings.Contains(text, s.named) {
 			text = strings.ReplaceAll(text, s.named, s.start())
+		}
+	}
+	for url, start := range pageServers {
+		if strings.Contains(text, url) {
+			text = strings.ReplaceAll(text, url, start(t))
 		}
 	}
 	if receiverURL.MatchString(text) {

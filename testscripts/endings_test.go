@@ -1,4 +1,4 @@
-//go:build linux
+//go:build linux && testall
 
 package testscripts
 
@@ -6,7 +6,6 @@ import (
 	"context"
 	"math/rand/v2"
 	"strconv"
-	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -59,16 +58,13 @@ var endings = map[string]ending{
 	},
 }
 
-// eachEnding runs a test several times for each ending, with a server for each. Four run at once.
+// eachEnding runs a test several times for each ending, with a server for each.
 func eachEnding[Server any](t *testing.T, endings map[string]ending, runs int, start func(testing.TB, ...string) Server, test func(*testing.T, Server, ending)) {
 	t.Helper()
-	slots := make(chan struct{}, 4)
 	together(t, endings, func(t *testing.T, end ending) {
 		s := start(t)
 		for i := range runs {
-			slots <- struct{}{}
 			t.Run(strconv.Itoa(i), func(t *testing.T) { test(t, s, end) })
-			<-slots
 		}
 	})
 }
@@ -76,34 +72,17 @@ func eachEnding[Server any](t *testing.T, endings map[string]ending, runs int, s
 // cutOff ends the lease of a dlock run that reaches its server through a relay. When next, which reaches the server
 // directly, gets the lock, the command must be dead. What dlock does later must not affect that holder.
 func cutOff(t *testing.T, s stoppable, addr string, url func(addr string) string, next backend.Backend, end ending) {
-	// On a busy machine, a server can stall for the whole lease before the test has done anything. That may happen once.
-	for range 2 {
-		ttl := 4*time.Second + rand.N(3*time.Second)
-		r := relay.New(t, addr)
-		l := startLeased(t, url(r.Addr()), "run", "--ttl", ttl.Round(time.Millisecond).String(), "j", "--", "sh", "-c", tree)
-		l.awaitStart()
-		waiter := l.queue(next)
-		time.Sleep(rand.N(ttl))
-		if len(l.alive()) > 0 {
-			code := end(l, r, s)
-			l.wantReplaced(waiter.Hold(t), code)
-			return
-		}
-		l.wantReplaced(waiter.Hold(t), func() int { return 76 })
-		t.Logf("the lease ended too early; stderr:\n%s", l.said())
+	const ttl = 9 * time.Second
+	r := relay.New(t, addr)
+	l := startLeased(t, url(r.Addr()), "run", "--ttl", ttl.String(), "--grace", "1", "j", "--", "sh", "-c", tree)
+	l.awaitStart()
+	waiter := backendtest.Wait(t, successor{next, l}, backendtest.Request("j", backendtest.Exclusive))
+	time.Sleep(rand.N(2 * backend.Pace(ttl))) // any moment before or after the first renewal
+	if len(l.alive()) == 0 {
+		t.Fatalf("the command was stopped without a fault; stderr:\n%s", l.said())
 	}
-	t.Error("the command was stopped twice without a fault")
-}
-
-// queue lets next ask for the lock j. It returns when next waits, or the command is dead.
-func (l *leased) queue(next backend.Backend) *backendtest.Waiter {
-	l.t.Helper()
-	var waiting atomic.Bool
-	req := backendtest.Request("j", backendtest.Exclusive)
-	req.Waiting = func(backend.Wait) error { waiting.Store(true); return nil }
-	waiter := backendtest.Acquire(l.t, successor{next, l}, req)
-	l.await("a waiter", func() bool { return waiting.Load() || len(l.alive()) == 0 })
-	return waiter
+	code := end(l, r, s)
+	l.wantReplaced(waiter.Hold(t), code)
 }
 
 // successor fails the test if the command is alive at the moment when it gets the lock.

@@ -1,4 +1,4 @@
-//go:build linux
+//go:build linux && testall
 
 package testscripts
 
@@ -21,7 +21,6 @@ import (
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/consultest"
-	"github.com/dlock/dlock/backend/backendtest/daemon"
 	"github.com/dlock/dlock/backend/backendtest/relay"
 	"github.com/dlock/dlock/backend/consul"
 )
@@ -37,8 +36,6 @@ func consulLock(t *testing.T, s *consultest.Server) *consul.Backend {
 	t.Cleanup(func() { b.Close() })
 	return b
 }
-
-func consulURL(addr string) string { return "consul://" + addr + "/x" }
 
 // consulSession finds the session that holds .lock.
 func consulSession(t *testing.T, c *api.Client, key string) string {
@@ -192,14 +189,6 @@ func TestConsulReleaseIntoAHole(t *testing.T) {
 		t.Errorf("stderr:\n%s", said)
 	}
 	backendtest.MustRelease(t, backendtest.MustAcquire(t, consulLock(t, s), backendtest.NoWait(backendtest.Request("j", backendtest.Exclusive))))
-}
-
-// TestConsulThatDoesNotAnswerEndsTheWait: whether it waits or not, it says so in time.
-func TestConsulThatDoesNotAnswerEndsTheWait(t *testing.T) {
-	t.Parallel()
-	silent, _ := silentListener(t)
-	addrs := map[string]string{"silent": silent, "closed": daemon.ClosedAddr(t), "unresolvable": daemon.UnknownHost("consul") + ":8500"}
-	together(t, addrs, func(t *testing.T, addr string) { wantUnavailable(t, consulURL(addr)) })
 }
 
 // TestConsulTTLIsRaisedOnce: TTLs that the server does not have.

@@ -1,3 +1,5 @@
+//go:build testall
+
 package testscripts
 
 import (
@@ -15,18 +17,6 @@ import (
 
 	"github.com/dlock/dlock/backend/backendtest/mysqltest"
 )
-
-// mysqlDatabase starts a server; each script has a database of its own.
-func mysqlDatabase(options string) func(testing.TB) place {
-	return func(t testing.TB) place {
-		s := mysqltest.Start(t)
-		return func(_ string, n int) string {
-			name := fmt.Sprint("script", n)
-			s.Do("CREATE DATABASE IF NOT EXISTS " + name)
-			return s.URL(name) + "?" + options
-		}
-	}
-}
 
 // TestPessimisticScripts runs its own scripts, and some that need no detached locks, which
 // mode=pessimistic refuses. The long pass runs all of those.

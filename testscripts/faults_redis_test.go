@@ -1,4 +1,4 @@
-//go:build linux
+//go:build linux && testall
 
 package testscripts
 
@@ -45,8 +45,6 @@ func TestCommandIsDeadBeforeAnybodyElseHasTheLock(t *testing.T) {
 		cutOff(t, s, s.Addr(), redisURL, lock(t, s), end)
 	})
 }
-
-func redisURL(addr string) string { return "redis://" + addr }
 
 func TestRestartedServerWithoutDataStopsTheCommand(t *testing.T) {
 	t.Parallel()

@@ -1,4 +1,4 @@
-//go:build linux
+//go:build linux && testall
 
 package testscripts
 
@@ -33,8 +33,6 @@ func zkLock(t *testing.T, servers ...*zktest.Server) *zookeeper.Backend {
 	t.Cleanup(func() { b.Close() })
 	return b
 }
-
-func zkURL(addr string) string { return "zk://" + addr + "/x" }
 
 // TestZooKeeperCommandIsDeadBeforeAnybodyElseHasTheLock: when a contender straight at the
 // server gets the lock, no process of the command lives, and what dlock does later
@@ -126,11 +124,6 @@ func TestZooKeeperThatDoesNotAnswerEndsTheWait(t *testing.T) {
 	}, func(t *testing.T, addr string) {
 		wantUnavailable(t, "zk://user:secret@"+addr+"/x")
 	})
-}
-
-func TestZooKeeperSignalsWhileConnecting(t *testing.T) {
-	t.Parallel()
-	signalsWhileConnecting(t, zkURL)
 }
 
 func TestZooKeeperSignalsWhileWaiting(t *testing.T) {

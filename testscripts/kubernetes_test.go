@@ -15,7 +15,7 @@ import (
 	"github.com/dlock/dlock/backend/backendtest/k8stest"
 )
 
-// Run these tests with "make test-kubernetes".
+// Run these tests with "make test-all BACKEND=kubernetes".
 
 // TestKubernetesScripts runs the scripts that need only exclusive locks.
 func TestKubernetesScripts(t *testing.T) {

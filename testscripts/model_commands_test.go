@@ -22,7 +22,7 @@ func TestRandomCommands(t *testing.T) {
 	}
 	firstSeed, _ := strconv.Atoi(os.Getenv("MODEL_SEED"))
 	for _, b := range backends {
-		if !slices.Contains(services, b.name) {
+		if !slices.Contains(services, b.name) || !isTestedInDepth(b.name) {
 			continue
 		}
 		t.Run(b.name, func(t *testing.T) {

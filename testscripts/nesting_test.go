@@ -18,7 +18,7 @@ func TestRandomNesting(t *testing.T) {
 	t.Parallel()
 	firstSeed, _ := strconv.Atoi(os.Getenv("MODEL_SEED"))
 	for _, b := range backends {
-		if !long && b.name != "file" && b.name != "redis" {
+		if !isTestedInDepth(b.name) || (!long && b.name != "file" && b.name != "redis") {
 			continue
 		}
 		t.Run(b.name, func(t *testing.T) {

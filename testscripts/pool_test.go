@@ -29,7 +29,7 @@ var poolUsers = []string{
 func TestPoolOfScriptsAndRuns(t *testing.T) {
 	t.Parallel()
 	for _, b := range backends {
-		if b.name == "pgbouncer" && !long {
+		if !isTestedInDepth(b.name) || (b.name == "pgbouncer" && !long) {
 			continue
 		}
 		t.Run(b.name, func(t *testing.T) {

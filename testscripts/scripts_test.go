@@ -10,7 +10,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -21,6 +20,7 @@ import (
 	"github.com/dlock/dlock/backend/backendtest/consultest"
 	"github.com/dlock/dlock/backend/backendtest/daemon"
 	"github.com/dlock/dlock/backend/backendtest/etcdtest"
+	"github.com/dlock/dlock/backend/backendtest/mysqltest"
 	"github.com/dlock/dlock/backend/backendtest/postgrestest"
 	"github.com/dlock/dlock/backend/backendtest/redistest"
 	"github.com/dlock/dlock/backend/backendtest/s3test"
@@ -139,6 +139,10 @@ func zooKeeperChroot(t testing.TB) place {
 	return func(_ string, n int) string { return fmt.Sprintf("%s/%d", url, n) }
 }
 
+// isTestedInDepth reports whether a service gets more than the few scripts of onEveryService. In "make test", only
+// files do.
+func isTestedInDepth(service string) bool { return service == "file" || integration.All }
+
 // TestScripts runs on each backend the scripts that commonScripts and commandScripts choose, and those in the directory
 // named after it. "make full" also runs them through PgBouncer.
 func TestScripts(t *testing.T) {
@@ -149,11 +153,17 @@ func TestScripts(t *testing.T) {
 		}
 		t.Run(b.name, func(t *testing.T) {
 			t.Parallel()
-			files := append(commonScripts(t, b.name), commandScripts(t, b.name)...)
+			files := commonScripts(t, b.name)
+			if isTestedInDepth(b.name) {
+				files = slices.Concat(files, commandScripts(t, b.name), scripts(t, b.name))
+			}
+			if b.lease {
+				files = append(files, scripts(t, "lease")...)
+			}
 			if b.name == "redlock" {
 				files = slices.DeleteFunc(files, func(file string) bool { return needsQueue.MatchString(read(t, file)) })
 			}
-			runScripts(t, append(files, scripts(t, b.name)...), b.start(t), b.lease)
+			runScripts(t, files, b.start(t), b.lease)
 		})
 	}
 }
@@ -165,7 +175,7 @@ var onEveryService = []string{"acquire_release.txtar", "doctor.txtar", "kill_dlo
 // services. So three different services run all of them, and the others do only in the long pass.
 func commonScripts(t *testing.T, service string) []string {
 	t.Helper()
-	if long || service == "file" || service == "redis" || service == "etcd" {
+	if isTestedInDepth(service) && (long || slices.Contains([]string{"file", "redis", "etcd"}, service)) {
 		return scripts(t, "all")
 	}
 	var files []string
@@ -242,7 +252,7 @@ func runScripts(t *testing.T, files []string, url place, lease bool) {
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
 			"code": cmdCode, "until": cmdUntil, "json": cmdJSON, "fields": cmdFields,
 			"start": cmdStart, "signal": cmdSignal, "ended": cmdEnded,
-			"queued": cmdQueued, "gone": cmdGone, "crash": cmdCrash, "retry-lost": cmdRetryLost,
+			"queued": cmdQueued, "gone": cmdGone, "crash": cmdCrash, "relay": cmdRelay(t), "cut-off": cmdCutOff,
 		},
 		Condition: func(cond string) (bool, error) {
 			switch cond {
@@ -267,8 +277,10 @@ func runScripts(t *testing.T, files []string, url place, lease bool) {
 // TestTairScripts runs the scripts that need only exclusive locks against an imitation of Tair.
 func TestTairScripts(t *testing.T) {
 	t.Parallel()
-	files := append(exclusiveOnly(t, commonScripts(t, "tair")), scripts(t, "exclusive")...)
-	files = append(files, scripts(t, "tair")...)
+	files := append(exclusiveOnly(t, commonScripts(t, "tair")), scripts(t, "lease")...)
+	if isTestedInDepth("tair") {
+		files = slices.Concat(files, scripts(t, "exclusive"), scripts(t, "tair"))
+	}
 	addr := tairtest.Start(t, "--databases", "1000").Addr()
 	runScripts(t, files, func(_ string, n int) string { return fmt.Sprintf("tair://%s/%d", addr, n) }, true)
 }
@@ -311,12 +323,24 @@ func s3Prefix(t testing.TB) place {
 	return func(_ string, n int) string { return server.URL(fmt.Sprint("scripts/", n)) }
 }
 
-// together runs a test for each case, all at the same time. It is for tests that mostly wait. Go would start subtests
-// with t.Parallel only after all other parallel tests have started, so they would wait alone at the end.
+// together runs a parallel subtest for each case. They begin after the caller has returned.
 func together[Case any](t *testing.T, cases map[string]Case, test func(*testing.T, Case)) {
-	var all sync.WaitGroup
-	defer all.Wait()
 	for name, c := range cases {
-		all.Go(func() { t.Run(name, func(t *testing.T) { test(t, c) }) })
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			test(t, c)
+		})
+	}
+}
+
+// mysqlDatabase starts a server; each script has a database of its own.
+func mysqlDatabase(options string) func(testing.TB) place {
+	return func(t testing.TB) place {
+		s := mysqltest.Start(t)
+		return func(_ string, n int) string {
+			name := fmt.Sprint("script", n)
+			s.Do("CREATE DATABASE IF NOT EXISTS " + name)
+			return s.URL(name) + "?" + options
+		}
 	}
 }

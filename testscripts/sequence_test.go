@@ -10,24 +10,20 @@ import (
 	"syscall"
 	"testing"
 	"time"
-
-	"github.com/dlock/dlock/backend/backendtest/tairtest"
 )
 
 // TestSequenceOfBuilds starts six builds in a random order. Package locks tries many more orders, in virtual time.
 func TestSequenceOfBuilds(t *testing.T) {
 	t.Parallel()
 	for _, b := range backends {
+		if !isTestedInDepth(b.name) {
+			continue
+		}
 		t.Run(b.name, func(t *testing.T) {
 			t.Parallel()
 			testBuilds(t, b.start(t)(t.TempDir(), 1))
 		})
 	}
-}
-
-func TestTairSequenceOfBuilds(t *testing.T) {
-	t.Parallel()
-	testBuilds(t, "tair://"+tairtest.Start(t).Addr())
 }
 
 func testBuilds(t *testing.T, url string) {

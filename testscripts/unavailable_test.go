@@ -10,9 +10,6 @@ import (
 	"syscall"
 	"testing"
 	"time"
-
-	"github.com/dlock/dlock/backend/backendtest/daemon"
-	"github.com/dlock/dlock/backend/backendtest/redistest"
 )
 
 // silentListener accepts connections and says nothing. It tells of each.
@@ -37,48 +34,8 @@ func silentListener(t *testing.T) (addr string, accepted chan net.Conn) {
 	return l.Addr().String(), accepted
 }
 
-// fullListener has a full backlog, so that connecting hangs, as it does behind a firewall that drops packets.
-func fullListener(t *testing.T) string {
-	t.Helper()
-	l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { l.Close() })
-	socket, err := l.SyscallConn()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if failed := socket.Control(func(fd uintptr) { err = syscall.Listen(int(fd), 1) }); failed != nil || err != nil {
-		t.Fatal(failed, err)
-	}
-	for {
-		c, err := net.DialTimeout("tcp", l.Addr().String(), 200*time.Millisecond)
-		if err != nil {
-			return l.Addr().String()
-		}
-		t.Cleanup(func() { c.Close() })
-	}
-}
-
 // oneErrorOneHint is what run says of a service that does not work.
 var oneErrorOneHint = regexp.MustCompile(`^dlock: error: j: [^\n]+\ndlock: hint: [^\n]+: dlock doctor --backend [^\n]+\n$`)
-
-func TestServiceThatDoesNotAnswerEndsTheWait(t *testing.T) {
-	t.Parallel()
-	silent, _ := silentListener(t)
-	closed := redistest.Start(t)
-	closed.Kill()
-	stopped := redistest.Start(t)
-	stopped.Stop()
-	t.Cleanup(stopped.Cont) // after the subtests
-	together(t, map[string]string{
-		"closed port": closed.Addr(), "silent listener": silent, "stopped server": stopped.Addr(),
-		"no handshake": fullListener(t), "unresolvable name": daemon.UnknownHost("redis"),
-	}, func(t *testing.T, addr string) {
-		wantUnavailable(t, "redis://:secret@"+addr)
-	})
-}
 
 // wantUnavailable wants that dlock run soon gives up on a service that does not answer, whether it may wait or not.
 func wantUnavailable(t *testing.T, url string) {

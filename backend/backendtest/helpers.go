@@ -14,6 +14,7 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/internal/boottime"
+	"github.com/dlock/dlock/internal/cleanup"
 	"github.com/dlock/dlock/internal/proc"
 )
 
@@ -29,11 +30,12 @@ func Slots(n int) backend.Mode { return backend.Mode{Kind: backend.Slots, N: n} 
 // Patience is how long a test waits for something that must happen.
 const Patience = time.Minute
 
-// Request returns the request that dlock run would send from this process.
+// Request returns the request that dlock run would send from this process. It outlasts an outage of Patience, and its
+// lease needs no renewal, so a slow machine can't fail the test. A test of giving up or of expiry changes Outage or TTL.
 func Request(name string, mode backend.Mode) backend.Request {
 	self, _ := proc.Get(os.Getpid())
 	return backend.Request{
-		Name: name, Token: uuid.NewString(), Mode: mode, TTL: 30 * time.Second,
+		Name: name, Token: uuid.NewString(), Mode: mode, TTL: time.Hour, Outage: Patience,
 		Owner: backend.Owner{Kind: backend.Run, Host: "here", BootID: boottime.BootID(), PID: self.PID, Start: self.Start},
 	}
 }
@@ -72,7 +74,7 @@ func MustRelease(t testing.TB, h backend.Hold) {
 // MustBeBusy asks for a lock with NoWait, and expects it to be busy.
 func MustBeBusy(t testing.TB, b backend.Backend, req backend.Request) *backend.BusyError {
 	t.Helper()
-	h, err := b.Acquire(t.Context(), NoWait(req))
+	h, err := acquireOrWithdraw(t.Context(), b, NoWait(req))
 	busy, ok := errors.AsType[*backend.BusyError](err)
 	if !ok {
 		t.Fatalf("acquire %q, %v: hold %v, error %v; want busy", req.Name, req.Mode, h, err)
@@ -90,8 +92,9 @@ func mustBe(t testing.TB, what string, got, want error) {
 
 // Waiter is a pending call of Acquire.
 type Waiter struct {
-	cancel context.CancelCauseFunc
-	done   chan result
+	cancel     context.CancelCauseFunc
+	done       chan result
+	withdrawal *cleanup.Group
 }
 
 type result struct {
@@ -119,8 +122,9 @@ func Wait(t testing.TB, b backend.Backend, req backend.Request) *Waiter {
 
 // Acquire asks for the lock in the background, until it has an answer or the test ends.
 func Acquire(t testing.TB, b backend.Backend, req backend.Request) *Waiter {
-	ctx, cancel := context.WithCancelCause(t.Context())
-	w := &Waiter{cancel, make(chan result, 1)}
+	ctx, withdrawal := withPatientWithdrawal(t.Context())
+	ctx, cancel := context.WithCancelCause(ctx)
+	w := &Waiter{cancel, make(chan result, 1), withdrawal}
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
@@ -130,8 +134,23 @@ func Acquire(t testing.TB, b backend.Backend, req backend.Request) *Waiter {
 	t.Cleanup(func() { // before the client is closed
 		cancel(nil)
 		<-ended
+		withdrawal.Wait(ctx)
 	})
 	return w
+}
+
+// withPatientWithdrawal lets a request that ends without its lock keep trying to leave the queue, as it does in dlock.
+// Otherwise it would give up after a second, and its entry would stay until it expires.
+func withPatientWithdrawal(ctx context.Context) (context.Context, *cleanup.Group) {
+	group := new(cleanup.Group)
+	return cleanup.With(ctx, cleanup.Scope{Group: group, Outage: Patience}), group
+}
+
+// acquireOrWithdraw calls Acquire. After an error, it waits until the request has been withdrawn.
+func acquireOrWithdraw(ctx context.Context, b backend.Backend, req backend.Request) (backend.Hold, error) {
+	ctx, withdrawal := withPatientWithdrawal(ctx)
+	defer withdrawal.Wait(context.WithoutCancel(ctx))
+	return b.Acquire(ctx, req)
 }
 
 // Cancel ends the wait for a cause.

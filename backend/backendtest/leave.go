@@ -15,7 +15,7 @@ import (
 // crowdSize is more than twice the number of waiters in a row of PostgreSQL, so that most are in its overflow.
 const crowdSize = 20
 
-// leaveLimit is how long a direct user of a backend tries to leave the queue. After that, its entry may stay until it expires.
+// leaveLimit is how long a direct user of a backend tries to leave the queue. That must be enough in virtual time.
 const leaveLimit = time.Second
 
 // waitersLeaveTogether cancels a crowd at three moments. Each waiter has its own client, as a process has.
@@ -29,31 +29,25 @@ func waitersLeaveTogether(t *testing.T, e *env) {
 	}
 	for _, moment := range []string{"joining", "waiting", "hand-over"} {
 		req := Request(moment, Exclusive)
-		req.TTL = time.Hour // nobody renews it
 		holder := e.acquire(t, req)
 		c := joinTogether(t, clients, req.Name, moment == "joining")
 		if moment != "joining" {
 			e.allListed(t, req.Name, len(clients))
 		}
+		canceled := time.Now()
 		c.cancel()
 		if moment == "hand-over" {
 			MustRelease(t, holder)
 		}
-		late := c.wait()
-		if len(late) > 0 && e.Bubble != nil {
-			t.Errorf("%s: %d waiters needed over %v to leave", moment, len(late), leaveLimit)
+		c.all.Wait()
+		if took := time.Since(canceled); took >= leaveLimit && e.Bubble != nil {
+			t.Errorf("%s: the waiters needed %v to leave", moment, took)
 		}
 		for _, w := range InspectOne(t, clients[0], req.Name).Waiters {
-			if !late[w.Owner.Reason] {
-				t.Errorf("%s: waiter %s has returned, but is still in the queue", moment, w.Owner.Reason)
-			}
+			t.Errorf("%s: waiter %s has returned, but is still in the queue", moment, w.Owner.Reason)
 		}
 		if moment != "hand-over" {
 			MustRelease(t, holder)
-		}
-		if len(late) > 0 {
-			t.Logf("%s: the machine is too busy for %d waiters to leave in time", moment, len(late))
-			continue
 		}
 		e.free(t, Request(req.Name, Exclusive)) // Inspect hides the entries of waiters that are not connected
 	}
@@ -70,20 +64,12 @@ func (e *env) allListed(t *testing.T, name string, n int) {
 type leavers struct {
 	cancel func()
 	all    sync.WaitGroup
-
-	mu   sync.Mutex
-	late map[string]bool
 }
 
 // joinTogether lets all clients ask at once. It returns when all wait, or with early when half of them do.
 func joinTogether(t *testing.T, clients []backend.Backend, name string, early bool) *leavers {
 	ctx, cancel := context.WithCancel(t.Context())
-	var cancelled time.Time
-	c := &leavers{late: map[string]bool{}}
-	c.cancel = sync.OnceFunc(func() {
-		cancelled = time.Now()
-		cancel()
-	})
+	c := &leavers{cancel: cancel}
 	t.Cleanup(c.all.Wait) // before the clients are closed
 	begun := make(chan struct{}, len(clients))
 	for i, b := range clients {
@@ -92,15 +78,11 @@ func joinTogether(t *testing.T, clients []backend.Backend, name string, early bo
 		begin := sync.OnceFunc(func() { begun <- struct{}{} })
 		req.Waiting = func(backend.Wait) error { begin(); return nil }
 		c.all.Go(func() {
-			h, err := b.Acquire(ctx, req)
+			h, err := acquireOrWithdraw(ctx, b, req)
 			if err == nil {
 				MustRelease(t, h)
 			} else if !errors.Is(err, context.Canceled) {
 				t.Errorf("waiter %d: %v", i, err)
-			} else if time.Since(cancelled) >= leaveLimit {
-				c.mu.Lock()
-				defer c.mu.Unlock()
-				c.late[req.Owner.Reason] = true
 			}
 		})
 	}
@@ -112,10 +94,4 @@ func joinTogether(t *testing.T, clients []backend.Backend, name string, early bo
 		Receive(t, begun, fmt.Sprintf("the wait of %d clients", i+1))
 	}
 	return c
-}
-
-// wait waits until all have returned, and returns those that needed more than leaveLimit.
-func (c *leavers) wait() (late map[string]bool) {
-	c.all.Wait()
-	return c.late
 }

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 )
 
 // names are those that a store's own syntax may take amiss, and neighbours that one
@@ -30,7 +29,6 @@ func namesNeverMeet(t *testing.T, e *env) {
 	for _, name := range names() {
 		req := NoWait(Request(name, Exclusive))
 		req.Owner.Reason = name
-		req.TTL = 10 * time.Minute // nobody renews so many
 		defer MustRelease(t, MustAcquire(t, b, req))
 	}
 	for _, name := range names() {
@@ -68,7 +66,6 @@ func namespacesNeverMeet(t *testing.T, e *env) {
 		b := e.clientIn(t, namespace)
 		for _, name := range names {
 			req := NoWait(Request(name, Exclusive))
-			req.TTL = time.Hour // longer than this test on a busy machine
 			req.Owner.Reason = namespace
 			defer MustRelease(t, MustAcquire(t, b, req))
 		}

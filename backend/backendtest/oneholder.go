@@ -2,6 +2,7 @@ package backendtest
 
 import (
 	"errors"
+	"sync"
 	"testing"
 	"time"
 
@@ -74,9 +75,34 @@ func vanishedLease(t *testing.T, e *env) {
 	}
 	holder := e.Dial(e.namespace)
 	h := MustAcquire(t, holder, req)
+	stopRenewing := keepRenewing(t, h)
 	next := Request("j", Exclusive)
 	next.TTL = req.TTL
-	wipeUnder(t, e, holder, h, e.wait(t, next, 1))
+	w := e.wait(t, next, 1)
+	stopRenewing()
+	wipeUnder(t, e, holder, h, w)
+}
+
+// keepRenewing keeps a short lease alive while a test gets ready. The test's next use of h shows whether that worked.
+func keepRenewing(t *testing.T, h backend.Hold) (stop func()) {
+	stopped := make(chan struct{})
+	var renewals sync.WaitGroup
+	renewals.Go(func() {
+		for {
+			select {
+			case <-stopped:
+				return
+			case <-time.After(500 * time.Millisecond):
+				_, _ = h.Renew(t.Context())
+			}
+		}
+	})
+	stop = sync.OnceFunc(func() {
+		close(stopped)
+		renewals.Wait()
+	})
+	t.Cleanup(stop)
+	return stop
 }
 
 // wipeUnder checks that w gets the lock only after the deadline of h, which belongs to the client holder.
@@ -107,9 +133,11 @@ func vanishedAfterHandOver(t *testing.T, e *env) {
 		return req
 	}
 	first, second := e.acquire(t, withTTL(0)), e.Dial(e.namespace)
+	stopRenewing := keepRenewing(t, first)
 	ahead := Wait(t, second, withTTL(5*time.Second))
 	e.inQueue(t, "j", 1)
 	last := e.wait(t, withTTL(0), 2)
+	stopRenewing()
 	MustRelease(t, first)
 	wipeUnder(t, e, second, ahead.Hold(t), last)
 }

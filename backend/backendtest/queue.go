@@ -136,7 +136,7 @@ func refusedWait(t *testing.T, e *env) {
 	refusal := errors.New("it would be a deadlock")
 	req := Request("j", Exclusive)
 	req.Waiting = func(backend.Wait) error { return refusal }
-	_, err := e.client(t).Acquire(t.Context(), req)
+	_, err := acquireOrWithdraw(t.Context(), e.client(t), req)
 	mustBe(t, "a refused wait", err, refusal)
 	e.queueIsEmpty(t)
 	MustRelease(t, h)
@@ -150,22 +150,17 @@ func (e *env) queueIsEmpty(t *testing.T) {
 	}
 }
 
-// cancel cancels a waiter. dlock tries for one second to remove it from the queue. If a busy machine needs longer, cancel
-// waits until the entry has expired.
+// cancel cancels a waiter, and waits until it has withdrawn its request.
 func (e *env) cancel(t *testing.T, w *Waiter) {
 	t.Helper()
-	enough, began := errors.New("enough"), time.Now()
+	enough := errors.New("enough")
 	w.Cancel(enough)
 	mustBe(t, "a cancelled wait", w.Err(t), enough)
-	if time.Since(began) >= leaveLimit {
-		Eventually(t, "the waiter has expired", func() bool { return len(InspectOne(t, e.client(t), "j").Waiters) == 0 })
-	}
+	w.withdrawal.Wait(t.Context())
 }
 
 func cancelledWaiter(t *testing.T, e *env) {
-	req := Request("j", Exclusive)
-	req.TTL = time.Hour // longer than e.cancel may take
-	h := e.acquire(t, req)
+	h := e.acquire(t, Request("j", Exclusive))
 	b := e.client(t)
 	for range 20 { // at once, and so at different points of the wait
 		e.cancel(t, Wait(t, b, Request("j", Exclusive)))
@@ -179,9 +174,7 @@ func cancelledWaiter(t *testing.T, e *env) {
 }
 
 func cancelledHead(t *testing.T, e *env) {
-	req := Request("j", Shared)
-	req.TTL = time.Hour // longer than this test on a busy machine
-	h := e.acquire(t, req)
+	h := e.acquire(t, Request("j", Shared))
 	head := e.wait(t, Request("j", Exclusive), 1)
 	reader := e.wait(t, Request("j", Shared), 2)
 	writer := e.wait(t, Request("j", Exclusive), 3)

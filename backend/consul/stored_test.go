@@ -1,7 +1,8 @@
+//go:build testall
+
 package consul_test
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"strings"
@@ -16,34 +17,6 @@ import (
 	"github.com/dlock/dlock/backend/consul"
 	"github.com/dlock/dlock/internal/boottime"
 )
-
-func apply(t *testing.T, c *api.Client, ops ...*api.KVTxnOp) {
-	t.Helper()
-	var all api.TxnOps
-	for _, o := range ops {
-		all = append(all, &api.TxnOp{KV: o})
-	}
-	if ok, answer, _, err := c.Txn().Txn(all, nil); !ok {
-		t.Fatalf("%+v, %v", answer, err)
-	}
-}
-
-func list(t *testing.T, c *api.Client, prefix string) api.KVPairs {
-	t.Helper()
-	pairs, _, err := c.KV().List(prefix, nil)
-	if err != nil || len(pairs) == 0 {
-		t.Fatalf("no key below %s: %v", prefix, err)
-	}
-	return pairs
-}
-
-// edit replaces a text in the keys below a prefix.
-func edit(t *testing.T, c *api.Client, prefix, from, to string) {
-	t.Helper()
-	for _, p := range list(t, c, prefix) {
-		apply(t, c, &api.KVTxnOp{Verb: api.KVSet, Key: p.Key, Flags: p.Flags, Value: bytes.ReplaceAll(p.Value, []byte(from), []byte(to))})
-	}
-}
 
 func op(verb api.KVOp, key, session, value string) *api.KVTxnOp {
 	return &api.KVTxnOp{Verb: verb, Key: key, Session: session, Flags: api.LockFlagValue, Value: []byte(value)}
@@ -127,8 +100,10 @@ func oldExclusiveHolder(t *testing.T, p place) {
 func oldGroup(t *testing.T, p place) {
 	apply(t, p.c, op(api.KVLock, p.queue+oldToken, p.session(t), oldEntry("shared", true)),
 		op(api.KVLock, p.lock, p.session(t), `{"shared":true,"ttl":600000,"members":{"`+oldToken+`":{"ttl":600000}}}`))
-	h := backendtest.MustAcquire(t, p, backendtest.Request("j", backendtest.Shared))
-	p.mustContain(t, p.lock, h.Grant().Token+`":{"ttl":30000,`)
+	req := backendtest.Request("j", backendtest.Shared)
+	req.TTL = 5 * time.Minute // shorter than the group's
+	h := backendtest.MustAcquire(t, p, req)
+	p.mustContain(t, p.lock, h.Grant().Token+`":{"ttl":300000,`)
 	backendtest.MustRelease(t, h)
 	if s, _, err := p.c.Session().Info(list(t, p.c, p.lock)[0].Session, nil); err != nil || s.TTL != "10m0s" {
 		t.Errorf("the session of the group is %+v, %v", s, err)

@@ -1,3 +1,5 @@
+//go:build testall
+
 package etcd_test
 
 import (
@@ -19,6 +21,7 @@ import (
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/etcdtest"
+	"github.com/dlock/dlock/backend/internal/testhelp/impatient"
 	"github.com/dlock/dlock/internal/limited"
 )
 
@@ -93,7 +96,7 @@ func TestGivenUpDetached(t *testing.T) {
 			}
 			return ""
 		})+"/x")
-		req := backendtest.NoWait(backendtest.Detached(request(name), time.Hour))
+		req := impatient.NoWait(backendtest.Detached(request(name), time.Hour))
 		if _, err := far.Acquire(t.Context(), req); !errors.Is(err, backend.ErrUnavailable) {
 			t.Errorf("%s: %v, want %v", name, err, backend.ErrUnavailable)
 		}
@@ -160,19 +163,13 @@ func TestWatches(t *testing.T) {
 	}
 	h := backendtest.MustAcquire(t, open(t, server.URL()+"/x"), request("j"))
 	req := request("j")
-	req.TTL = 6 * time.Second
+	req.TTL = 15 * time.Second // it starts a new watch after each renewal
 	w := backendtest.Wait(t, open(t, "etcd://"+strings.Join(hosts, ",")+"/x"), req)
 	last := backendtest.Receive(t, watches, "a watch")
-	spare := 1 // on a busy machine, a server may answer so late that the waiter rightly leaves it
-	for stays := 0; stays < 2; {
+	for range 2 {
 		server.Post("kv/put", map[string]any{"key": []byte("y")})
 		next := backendtest.Receive(t, watches, "another watch")
-		switch {
-		case next.host == last.host && next.revision > last.revision:
-			stays++
-		case next.host != last.host && next.revision >= last.revision && spare > 0:
-			spare--
-		default:
+		if next.host != last.host || next.revision <= last.revision {
 			t.Fatalf("%+v after %+v", next, last)
 		}
 		last = next
@@ -210,7 +207,7 @@ func TestAnswersOfOtherServers(t *testing.T) {
 	}
 	learner := answering(http.StatusBadRequest, `{"message":"etcdserver: rpc not supported for learner"}`)
 	for range 10 { // the first server is a random one
-		backendtest.MustRelease(t, backendtest.MustAcquire(t, open(t, learner+","+server.Addr()), backendtest.NoWait(request("j"))))
+		backendtest.MustRelease(t, backendtest.MustAcquire(t, open(t, learner+","+server.Addr()), impatient.NoWait(request("j"))))
 	}
 }
 

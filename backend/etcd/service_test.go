@@ -1,10 +1,10 @@
+//go:build testall
+
 package etcd_test
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
-	"fmt"
 	"net/http"
 	"strings"
 	"sync/atomic"
@@ -17,36 +17,6 @@ import (
 	"github.com/dlock/dlock/backend/backendtest/relay"
 	"github.com/dlock/dlock/backend/etcd"
 )
-
-func TestConformance(t *testing.T) {
-	t.Parallel()
-	server, n := etcdtest.Start(t), 0
-	backendtest.Run(t, "dlock", func(t *testing.T) backendtest.Service {
-		n++
-		opts := options(t, fmt.Sprintf("%s/test/%d", server.URL(), n))
-		return backendtest.Service{
-			Dial: func(namespace string) backend.Backend {
-				o := opts
-				o.Namespace = namespace
-				return etcd.New(o)
-			},
-			DialVia: func(via func(string) string) backend.Backend {
-				return etcd.New(options(t, "etcd://"+via(server.Addr())+"/relayed"))
-			},
-			Wipe:  func() { server.Post("kv/deleterange", below(opts.Prefix)) },
-			Newer: func(name string) { edit(t, server, opts.Prefix+"/dlock/"+name, `"version":1`, `"version":99`) },
-		}
-	})
-}
-
-func options(t testing.TB, address string) etcd.Options {
-	t.Helper()
-	o, err := etcd.ParseURL(address)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return o
-}
 
 // open opens the service of a URL, and closes it after the test.
 func open(t testing.TB, address string) *etcd.Backend {
@@ -165,29 +135,10 @@ func TestLongWait(t *testing.T) {
 	}
 }
 
-// entry is a key of a queue as etcd returns it.
-type entry struct {
-	Key, Value []byte
-	Lease      string
-}
-
 // queue returns the queue of a lock below x.
 func queue(t *testing.T, server *etcdtest.Server, name string) []entry {
 	t.Helper()
 	return keysBelow(t, server, "x/"+name)
-}
-
-// keysBelow returns the keys below a directory, oldest first.
-func keysBelow(t *testing.T, server *etcdtest.Server, dir string) []entry {
-	t.Helper()
-	var answer struct{ KVs []entry }
-	query := below(dir)
-	query["sort_target"] = "CREATE"
-	text := server.Post("kv/range", query)
-	if err := json.Unmarshal([]byte(text), &answer); err != nil {
-		t.Fatal(err)
-	}
-	return answer.KVs
 }
 
 // TestLeaseRevoked checks that a holder learns at once when somebody ends its lease, or deletes its key.

@@ -1,3 +1,5 @@
+//go:build testall
+
 package etcd_test
 
 import (
@@ -13,20 +15,6 @@ import (
 	"github.com/dlock/dlock/backend/backendtest/etcdtest"
 	"github.com/dlock/dlock/internal/boottime"
 )
-
-type object = map[string]any
-
-func below(dir string) object {
-	return object{"key": []byte(dir + "/"), "range_end": []byte(dir + "0")}
-}
-
-// edit replaces a text in the keys below a directory.
-func edit(t *testing.T, server *etcdtest.Server, dir, from, to string) {
-	t.Helper()
-	for _, e := range keysBelow(t, server, dir) {
-		server.Post("kv/put", object{"key": e.Key, "value": bytes.ReplaceAll(e.Value, []byte(from), []byte(to)), "ignore_lease": true})
-	}
-}
 
 func TestDataOfOtherReleases(t *testing.T) {
 	t.Parallel()

@@ -24,7 +24,7 @@ import (
 	"github.com/dlock/dlock/backend/backendtest/k8stest"
 )
 
-// Run these tests with "make test-kubernetes".
+// Run these tests with "make test-all BACKEND=kubernetes".
 
 func TestConformance(t *testing.T) {
 	server, namespaces := k8stest.Start(t), 0

@@ -1,3 +1,5 @@
+//go:build testall
+
 package mysql
 
 import (
@@ -5,7 +7,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -15,18 +16,7 @@ import (
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/daemon"
 	"github.com/dlock/dlock/backend/backendtest/mysqltest"
-	"github.com/dlock/dlock/internal/limited"
 )
-
-// writeFile writes a file into dir, and returns its path.
-func writeFile(t *testing.T, dir, name, text string) string {
-	t.Helper()
-	path := filepath.Join(dir, name)
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return path
-}
 
 // ask returns the last column of a query with one row, as the connection for a URL sees it.
 func ask(t *testing.T, address, query string) (answer string, err error) {
@@ -77,45 +67,6 @@ func TestVersionsOptionFiles(t *testing.T) {
 	for _, more := range []string{"user=odd\n" + `password=a #"\q;`, "[mysql]\nuser=none", "[mysql]\npassword=other"} {
 		if _, err := ask(t, "mysql:///?defaults-file="+writeFile(t, dir, "my.cnf", base+more), who); err != nil {
 			t.Errorf("%q, with which earlier releases log in: %v", more, err)
-		}
-	}
-}
-
-func TestOptionFileAndURL(t *testing.T) {
-	t.Parallel()
-	dir := t.TempDir()
-	path, included := filepath.Join(dir, "my.cnf"), writeFile(t, dir, "more.cnf", "[client]\nport=3308\n")
-	for _, tt := range []struct{ url, more, place, warning string }{
-		{"h:3306/locks", "[mysql]\nhost=x\ndatabase=x", "h:3306 locks", ""},
-		{"h/locks", "", "h:3306 locks", "h:3307"},
-		{"h/locks", "port=3306", "h:3306 locks", ""},
-		{"h/locks", "port=x", "h:3306 locks", ""},
-		{"/locks", "", "other:3307 locks", ""},
-		{"/", "host=localhost", "/s app", ""},
-		{"/", "port=3308 # new", "other:3308 app", ""},
-		{"/", "port=0", "other:3306 app", ""},
-		{"/", "!include " + included, "other:3307 app", "other:3308"},
-		{"/", "host=\nprotocol=TCP", "/s app", "localhost:3307"},
-		{"h:1/", "[mysql]\ndatabase=shop", "h:1 app", "shop"},
-	} {
-		writeFile(t, dir, "my.cnf", "[client]\nhost=other\nport=3307\nsocket=/s\ndatabase=app\n"+tt.more)
-		w := &warnings{}
-		b, err := Open("mysql://"+tt.url+"?charset=utf8&defaults-file="+path, backend.Settings{Alert: w.add})
-		if err != nil {
-			t.Fatal(err)
-		}
-		got := b.(backend.Locator).Locate("j")
-		if got[0].Value+" "+got[1].Value != tt.place || (got[0].Source == path) != (tt.url[0] == '/') || !w.contain(tt.warning) || tt.warning == "" && len(w.list) > 0 {
-			t.Errorf("%+v: %v with warnings %q", tt, got, w.list)
-		}
-	}
-	for text, says := range map[string]string{
-		"port=s3cret": "not a number", "ssl-mode=s3cret": "must be DISABLED", "tls-version=s3cret": "TLSv1.2", "!include " + path: "nested",
-		strings.Repeat("#", limited.ConfigFile): "too large",
-	} {
-		_, err := ParseURL("mysql:///d?defaults-file=" + writeFile(t, dir, "my.cnf", "[client]\nhost=h\n"+text))
-		if !errors.Is(err, backend.ErrInvalid) || !strings.Contains(err.Error(), says) || strings.Contains(err.Error(), "s3cret") {
-			t.Errorf("%.40q: %v, want %q", text, err, says)
 		}
 	}
 }

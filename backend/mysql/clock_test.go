@@ -1,3 +1,5 @@
+//go:build testall
+
 package mysql
 
 import (
@@ -103,22 +105,6 @@ func TestClockIsSetAfterAKill(t *testing.T) {
 		t.Errorf("the next holder came after %v", waited)
 	}
 	backendtest.MustRelease(t, next)
-}
-
-// crash closes the connection of a hold, as the end of its process does.
-func crash(h backend.Hold) {
-	switch h := h.(type) {
-	case *hold:
-		h.mu.Lock()
-		if h.s != nil {
-			h.s.net.Close()
-		}
-		h.mu.Unlock()
-		<-h.b.marks.unmark(h.holder.Token)
-	case *transaction:
-		h.stop()
-		h.s.net.Close()
-	}
 }
 
 // TestZones checks that leases do not depend on the server's time zone, and may end after 2038.

@@ -27,10 +27,9 @@ var modes = []string{"mode=table", "mode=pessimistic"}
 
 func TestConformance(t *testing.T) {
 	t.Parallel()
+	server, db := mysqltest.Start(t), 0
 	for _, mode := range modes {
 		t.Run(mode, func(t *testing.T) {
-			t.Parallel()
-			server, db := mysqltest.Start(t), 0
 			backendtest.Run(t, "dlock", func(t *testing.T) backendtest.Service {
 				db++
 				name := fmt.Sprint("db", db)

@@ -1,12 +1,12 @@
+//go:build testall
+
 package mysql
 
 import (
 	"context"
 	"errors"
-	"os"
 	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -14,6 +14,7 @@ import (
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/daemon"
 	"github.com/dlock/dlock/backend/backendtest/mysqltest"
+	"github.com/dlock/dlock/backend/internal/testhelp/impatient"
 )
 
 // TestAdvice checks that errors of a badly configured server are one line, say what to do, and
@@ -54,7 +55,7 @@ func TestAdvice(t *testing.T) {
 		"a narrow name":         {server.URL("narrow"), backend.ErrUnavailable, "has other columns or keys"},
 	} {
 		for _, mode := range modes {
-			_, err := use(t, tt.address+"?"+mode).Acquire(t.Context(), backendtest.NoWait(exclusive("j")))
+			_, err := use(t, tt.address+"?"+mode).Acquire(t.Context(), impatient.NoWait(exclusive("j")))
 			if !errors.Is(err, tt.kind) || !strings.Contains(err.Error(), tt.says) {
 				t.Errorf("%s, %s: %v, want %v that says %q", what, mode, err, tt.kind, tt.says)
 			}
@@ -77,7 +78,7 @@ func TestAdvice(t *testing.T) {
 	}
 	root.Do("REVOKE SUPER, READ ONLY ADMIN ON *.* FROM dlock@'%'")
 	root.Do("SET GLOBAL read_only = 1")
-	_, err := use(t, server.URL("there")).Acquire(t.Context(), backendtest.NoWait(exclusive("j")))
+	_, err := use(t, server.URL("there")).Acquire(t.Context(), impatient.NoWait(exclusive("j")))
 	if !errors.Is(err, backend.ErrUnavailable) || !strings.Contains(err.Error(), "is read-only, like a replica") {
 		t.Errorf("read-only: %v", err)
 	}
@@ -92,7 +93,7 @@ func TestTooManyConnections(t *testing.T) {
 	for range 11 { // the server keeps one more for users with all rights, and dlock is one
 		crowd = append(crowd, server.Conn("d"))
 	}
-	_, err := use(t, server.URL("d")).Acquire(t.Context(), backendtest.NoWait(exclusive("j")))
+	_, err := use(t, server.URL("d")).Acquire(t.Context(), impatient.NoWait(exclusive("j")))
 	if !errors.Is(err, backend.ErrUnavailable) || !strings.Contains(err.Error(), "max_connections") {
 		t.Errorf("%v", err)
 	}
@@ -120,40 +121,6 @@ func TestOldServers(t *testing.T) {
 	if !errors.Is(err, backend.ErrUnavailable) || !strings.Contains(err.Error(), "dlock needs MySQL 8.0 or MariaDB 10.6") {
 		t.Errorf("%v", err)
 	}
-}
-
-// TestSpellings checks that each kind of server gets its own names of variables.
-func TestSpellings(t *testing.T) {
-	t.Parallel()
-	for version, want := range map[string][2]string{
-		"8.0.36":                {"transaction_isolation", "max_execution_time"},
-		"5.5.5-10.11.6-MariaDB": {"tx_isolation", "max_statement_time"},
-	} {
-		set := parseVersion(version).settings()
-		for _, w := range want {
-			if !strings.Contains(set, ", "+w+" = ") {
-				t.Errorf("%s: %s is not in %s", version, w, set)
-			}
-		}
-	}
-}
-
-// warnings collects the warnings of a Backend.
-type warnings struct {
-	mu   sync.Mutex
-	list []string
-}
-
-func (w *warnings) add(s string) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.list = append(w.list, s)
-}
-
-func (w *warnings) contain(s string) bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return strings.Contains(strings.Join(w.list, "\n"), s)
 }
 
 // TestProxy checks that dlock notices a proxy by its connection ID, since such a proxy may share
@@ -212,52 +179,6 @@ func TestSweep(t *testing.T) {
 	backendtest.MustRelease(t, again)
 }
 
-// TestURLs checks which URLs are valid, and that errors contain no secret.
-func TestURLs(t *testing.T) {
-	t.Parallel()
-	file := filepath.Join(t.TempDir(), "my.cnf")
-	text := "[mysqld]\nuser=wrong\n[client]\n# a comment\nuser = me\npassword=\"s3cret # x\"\nhost=db.example\nport=3307\ndatabase=locks\n[mysqldump]\nuser=wrong\n"
-	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	for address, want := range map[string]Options{
-		"mysql://u:p@h/db":                            {Addr: "h:3306", Database: "db", Username: "u", Password: "p"},
-		"mysql://u:p%2F%3F@h:33/db?mode=pessimistic":  {Addr: "h:33", Database: "db", Username: "u", Password: "p/?", Pessimistic: true},
-		"mysql://[::1]/db?mode=optimistic":            {Addr: "[::1]:3306", Database: "db"},
-		"mysql://h/db?mode=optimistic&cas=updated_at": {Addr: "h:3306", Database: "db"},
-		"mysql:///db?socket=/run/s":                   {Socket: "/run/s", Database: "db"},
-		"mysql:///?defaults-file=" + file:             {Addr: "db.example:3307", Database: "locks", Username: "me", Password: "s3cret # x"},
-		"mysql://you@h:1/other?defaults-file=" + file: {Addr: "h:1", Database: "other", Username: "you", Password: "s3cret # x"},
-		"mysql:///db?socket=/s&defaults-file=" + file: {Socket: "/s", Database: "db", Username: "me", Password: "s3cret # x"},
-	} {
-		got, err := ParseURL(address)
-		if err != nil || got.Addr != want.Addr || got.Socket != want.Socket || got.Database != want.Database || got.Username != want.Username ||
-			got.Password != want.Password || got.Pessimistic != want.Pessimistic {
-			t.Errorf("%s: %+v, %v; want %+v", address, got, err, want)
-		}
-	}
-	for _, address := range []string{
-		"mysql://u:s3cret@h", "mysql://u:s3cret@h/", "mysql://u:s3cret@/db", "mysql://u:s3cret@h,i/db", "mysql://u:s3cret@h/db/x", "mysql://u:s3cret@h:x1/db",
-		"mysql://u:s3cret@h/db?mode=s3cret", "mysql://u:s3cret@h/db?cas=updated_at", "mysql://u:s3cret@h/db?mode=optimistic&cas=s3cret",
-		"mysql://u:s3cret@h/db?clientFoundRows=true", "mysql://u:s3cret@h/db?mode=table&mode=table", "mysql://u:s3cret@h/db?mode=",
-		"mysql://u:s3cret@h/db?socket=/s", "mysql://u:s3cret@h/db?tls=s3cret", "mysql://u:s3cret@h/db?cert=x", "mysql://u:s3cret@h/db?ca=/nowhere",
-		"mysql://u:s3cret@h/db?tls=false&ca=x", "mysql://u:s3cret@h/db#x", "mysql:s3cret", "mysql://h/db?defaults-file=/nowhere",
-	} {
-		if _, err := ParseURL(address); !errors.Is(err, backend.ErrInvalid) || strings.Contains(err.Error(), "s3cret") {
-			t.Errorf("%s: %v", address, err)
-		}
-	}
-	for address, want := range map[string]string{
-		"mysql://u:s3cret@h/db": "mysql://h:3306/db", "mysql:///db?socket=/run/s": "mysql:///db?socket=/run/s",
-		"mysql://u:s3cret@h/db?mode=optimistic&cas=updated_at": "mysql://h:3306/db",
-	} {
-		o, err := ParseURL(address)
-		if got := New(o).Limits().Address; err != nil || got != want {
-			t.Errorf("%s is shown as %s, want %s", address, got, want)
-		}
-	}
-}
-
 func TestVersionsSocketAndTLS(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -280,7 +201,7 @@ func TestVersionsSocketAndTLS(t *testing.T) {
 		}
 	}
 	for _, options := range []string{"?tls=false", "?tls=true", "?ca=" + cert + "&server-name=other"} {
-		if _, err := use(t, server.URL("d")+options).Acquire(t.Context(), backendtest.NoWait(exclusive("j"))); err == nil {
+		if _, err := use(t, server.URL("d")+options).Acquire(t.Context(), impatient.NoWait(exclusive("j"))); err == nil {
 			t.Errorf("%q gets in", options)
 		}
 	}

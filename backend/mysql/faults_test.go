@@ -1,10 +1,10 @@
+//go:build testall
+
 package mysql
 
 import (
 	"context"
 	"errors"
-	"fmt"
-	"net"
 	"os"
 	"strings"
 	"sync"
@@ -13,7 +13,6 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/backendtest"
-	"github.com/dlock/dlock/backend/backendtest/daemon"
 	"github.com/dlock/dlock/backend/backendtest/mysqltest"
 	"github.com/dlock/dlock/backend/backendtest/relay"
 	"github.com/dlock/dlock/internal/boottime"
@@ -243,31 +242,6 @@ func TestKilledTransactionIsWaitedOut(t *testing.T) {
 			}
 			backendtest.MustRelease(t, next)
 		})
-	}
-}
-
-// TestSilentServer checks that a request ends in time if the server does not answer.
-func TestSilentServer(t *testing.T) {
-	t.Parallel()
-	silent, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer silent.Close()
-	for what, addr := range map[string]string{"silent": silent.Addr().String(), "closed": daemon.ClosedAddr(t), "unknown": daemon.UnknownHost("db")} {
-		for _, noWait := range []bool{false, true} {
-			t.Run(fmt.Sprint(what, noWait), func(t *testing.T) {
-				t.Parallel()
-				ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
-				defer cancel()
-				req := exclusive("j")
-				req.NoWait = noWait
-				_, err := use(t, through(addr, "mode=table")).Acquire(ctx, req)
-				if !errors.Is(err, backend.ErrUnavailable) || strings.Contains(err.Error(), "s3cret") || strings.Contains(err.Error(), "\n") {
-					t.Errorf("%v", err)
-				}
-			})
-		}
 	}
 }
 

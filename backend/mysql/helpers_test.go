@@ -184,3 +184,19 @@ func (m *meter) pass(client, server net.Conn) {
 
 // quit is the packet that ends a connection. It has no answer.
 var quit = []byte{1, 0, 0, 0, 1}
+
+// crash closes the connection of a hold, as the end of its process does.
+func crash(h backend.Hold) {
+	switch h := h.(type) {
+	case *hold:
+		h.mu.Lock()
+		if h.s != nil {
+			h.s.net.Close()
+		}
+		h.mu.Unlock()
+		<-h.b.marks.unmark(h.holder.Token)
+	case *transaction:
+		h.stop()
+		h.s.net.Close()
+	}
+}

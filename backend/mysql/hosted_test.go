@@ -1,10 +1,11 @@
+//go:build testall
+
 package mysql
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"testing"
 	"time"
 
@@ -22,16 +23,6 @@ func TestLoginNameIsTheDefaultUser(t *testing.T) {
 	account := "'" + passwd.LoginName() + "'@'127.0.0.1'"
 	server.Do("CREATE USER IF NOT EXISTS "+account, "ALTER USER "+account+" IDENTIFIED BY 'pw'", "GRANT ALL ON d.* TO "+account)
 	backendtest.MustRelease(t, backendtest.MustAcquire(t, use(t, "mysql://"+server.Addr()+"/d?password=pw"), exclusive("j")))
-}
-
-func TestConnectTimeout(t *testing.T) {
-	for options, want := range map[string]time.Duration{
-		"": 0, "connect_timeout=30": 30 * time.Second, "connectTimeout=1500": 1500 * time.Millisecond, "connect_timeout=5s": 0, "connect_timeout=": 0,
-	} {
-		if got := use(t, through("127.0.0.1:1", options)).Limits().Connect; got != want {
-			t.Errorf("?%s: %v, want %v", options, got, want)
-		}
-	}
 }
 
 // TestPeriodAfterThePasswordHasExpired checks that a holder needs no second connection for --once-per.
@@ -116,25 +107,6 @@ func TestNoKillOfAnUntrustedID(t *testing.T) {
 	})
 	if kills := conn.Rows("SHOW GLOBAL STATUS LIKE 'Com_kill'")[0][1]; err != nil || kills != "0" {
 		t.Errorf("%s KILL statements, %v", kills, err)
-	}
-}
-
-func TestClusters(t *testing.T) {
-	const name, single = "group_replication_group_name", "group_replication_single_primary_mode"
-	for _, tt := range []struct {
-		variables settings
-		want      string
-	}{
-		{settings{"wsrep_on": "on"}, "Galera"}, {settings{name: "1111", single: "off"}, "Group Replication"},
-		{settings{name: "1111", single: "on"}, ""}, {settings{name: "", single: "off"}, ""}, {settings{"wsrep_on": "off"}, ""},
-	} {
-		if got := tt.variables.cluster(); !strings.Contains(got, tt.want) || (got == "") != (tt.want == "") {
-			t.Errorf("%v: %q", tt.variables, got)
-		}
-		check := use(t, through("127.0.0.1:1", "mode=pessimistic")).checkCluster(tt.variables)
-		if (check.Level == backend.Fail) != (tt.want != "") {
-			t.Errorf("%v: %+v", tt.variables, check)
-		}
 	}
 }
 

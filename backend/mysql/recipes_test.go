@@ -1,3 +1,5 @@
+//go:build testall
+
 package mysql
 
 import (
@@ -258,21 +260,6 @@ func TestNoDeadlock(t *testing.T) {
 	}
 	if n := server.Conn("d").One("SELECT VARIABLE_VALUE FROM information_schema.GLOBAL_STATUS WHERE VARIABLE_NAME = 'INNODB_DEADLOCKS'"); n != "0" {
 		t.Errorf("%s deadlocks", n)
-	}
-}
-
-// TestAnswersOfGetLock checks that only 1 means success, and that NULL is an error.
-func TestAnswersOfGetLock(t *testing.T) {
-	t.Parallel()
-	s := &session{b: &Backend{}}
-	for _, tt := range []struct {
-		answer any
-		got    bool
-		err    error
-	}{{int64(1), true, nil}, {int64(0), false, nil}, {nil, false, backend.ErrUnavailable}} {
-		if got, err := s.gotLock(values{tt.answer}, 0); got != tt.got || !errors.Is(err, tt.err) {
-			t.Errorf("%v: %v, %v", tt.answer, got, err)
-		}
 	}
 }
 

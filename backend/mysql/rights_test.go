@@ -1,3 +1,5 @@
+//go:build testall
+
 package mysql
 
 import (
@@ -7,8 +9,6 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
-
-	"github.com/go-sql-driver/mysql"
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/backendtest"
@@ -86,15 +86,6 @@ func TestRefusalIsTold(t *testing.T) {
 		}
 		if last != nil {
 			t.Errorf("%s: the last word is %v", refusal.begin, last)
-		}
-	}
-}
-
-// TestErrorsAfterAChange checks which answers do not prove that nothing has changed.
-func TestErrorsAfterAChange(t *testing.T) {
-	for number, want := range map[uint16]bool{1142: true, 1290: true, 1114: true, 1205: true, 1180: false, 1026: false, 1598: false, 1053: false, 1927: false} {
-		if got := backend.Unchanged(fromServer("db", &mysql.MySQLError{Number: number})); got != want {
-			t.Errorf("error %d proves that nothing has changed: %v, want %v", number, got, want)
 		}
 	}
 }

@@ -25,7 +25,12 @@ func servers() []*memorytest.Server {
 	return []*memorytest.Server{{}, {Silent: true}, {Room: 10}, {Room: 10, Silent: true}}
 }
 
-func exclusive() backend.Request { return backendtest.Request("j", backendtest.Exclusive) }
+// exclusive returns a request whose lease can expire during a test in virtual time.
+func exclusive() backend.Request {
+	req := backendtest.Request("j", backendtest.Exclusive)
+	req.TTL = 30 * time.Second
+	return req
+}
 
 // waitFor starts n waiters, one after the other, and returns a channel with the holds that they get.
 func waitFor(t *testing.T, b backend.Backend, n int) <-chan backend.Hold {

@@ -1,3 +1,5 @@
+//go:build testall
+
 package redis
 
 import (
@@ -12,6 +14,7 @@ import (
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/redistest"
 	"github.com/dlock/dlock/backend/backendtest/relay"
+	"github.com/dlock/dlock/backend/internal/testhelp/impatient"
 	"github.com/dlock/dlock/backend/internal/testhelp/rediscluster"
 )
 
@@ -76,28 +79,6 @@ func TestJobsOutliveTheirSentinels(t *testing.T) {
 	}
 }
 
-func TestChooseMaster(t *testing.T) {
-	t.Parallel()
-	s := &sentinels{}
-	for i, step := range []struct {
-		views []view
-		want  master
-	}{
-		{[]view{{addr: "a"}, {addr: "another name of a"}}, master{"a", 0, 0}},
-		{[]view{{addr: "another name of a"}, {addr: "a"}}, master{"a", 0, 0}},
-		{[]view{{addr: "a"}, {addr: "b", epoch: 1}}, master{"b", 1, 1}},
-		{[]view{{addr: "a"}}, master{"b", 1, 1}}, // this sentinel has not heard of the failover yet
-	} {
-		if s.chooseMaster(step.views); s.master != step.want {
-			t.Fatalf("step %d: %+v, want %+v", i, s.master, step.want)
-		}
-	}
-	s.switched = s.switched.Add(-spreadLimit)
-	if s.chooseMaster([]view{{addr: "c"}}); s.master.addr != "c" {
-		t.Errorf("after the sentinels were set up anew: %+v", s.master)
-	}
-}
-
 // TestWaiterFollowsThePrimary demotes the server to which a waiter is subscribed. Its connections stay open.
 func TestWaiterFollowsThePrimary(t *testing.T) {
 	t.Parallel()
@@ -110,7 +91,7 @@ func TestWaiterFollowsThePrimary(t *testing.T) {
 	backendtest.Eventually(t, "the replica has the queue", func() bool { return client.LLen(t.Context(), "dlock:{job}:q").Val() == 1 })
 	redistest.Do(t, client, "replicaof", "no", "one")
 	redistest.Do(t, old.Client(), "replicaof", "127.0.0.1", next.Port)
-	if _, err := b.Acquire(t.Context(), backendtest.NoWait(leaseOf("job", backendtest.Exclusive, time.Hour))); !errors.Is(err, backend.ErrUnavailable) {
+	if _, err := b.Acquire(t.Context(), impatient.NoWait(leaseOf("job", backendtest.Exclusive, time.Hour))); !errors.Is(err, backend.ErrUnavailable) {
 		t.Errorf("a replica must not call the lock busy: %v", err)
 	}
 	endpoint.Route(next.Addr())

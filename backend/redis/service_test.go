@@ -1,3 +1,5 @@
+//go:build testall
+
 package redis_test
 
 import (
@@ -14,44 +16,7 @@ import (
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/redistest"
-	"github.com/dlock/dlock/backend/internal/testhelp/fullrun"
-	"github.com/dlock/dlock/backend/redis"
 )
-
-// open opens the service of a URL.
-func open(t testing.TB, address, namespace string) *redis.Backend {
-	t.Helper()
-	opts, err := redis.ParseURL(address)
-	if err != nil {
-		t.Fatal(err)
-	}
-	opts.Namespace = namespace
-	return redis.New(opts)
-}
-
-func TestConformance(t *testing.T) {
-	t.Parallel()
-	for _, namespace := range fullrun.Variants([]string{"dlock", ""}) {
-		t.Run("namespace="+namespace, func(t *testing.T) {
-			server, db := redistest.Start(t, "--databases", "1000"), 0
-			backendtest.Run(t, namespace, func(t *testing.T) backendtest.Service {
-				db++
-				address := server.URL() + "/" + strconv.Itoa(db)
-				admin := server.Database(db)
-				return backendtest.Service{
-					Dial: func(namespace string) backend.Backend { return open(t, address, namespace) },
-					DialVia: func(via func(string) string) backend.Backend {
-						return open(t, strings.Replace(address, server.Addr(), via(server.Addr()), 1), namespace)
-					},
-					Wipe: func() { redistest.Do(t, admin, "flushdb") },
-					Newer: func(name string) {
-						redistest.Do(t, admin, "hset", redistest.SideKey(namespace, name, "m"), "version", 99)
-					},
-				}
-			})
-		})
-	}
-}
 
 // fromClients are the commands that only clients send; all others in a server's
 // statistics came from scripts.

@@ -78,3 +78,14 @@ func TestConformance(t *testing.T) {
 		})
 	}
 }
+
+const lockKey = "dlock:{j}"
+
+// tokens returns the token that each server has as the holder.
+func (s servers) tokens(t testing.TB) (list []string) {
+	t.Helper()
+	for _, server := range s {
+		list = append(list, server.Client().Get(t.Context(), lockKey).Val())
+	}
+	return list
+}

@@ -1,3 +1,5 @@
+//go:build testall
+
 package redlock
 
 import (
@@ -11,6 +13,7 @@ import (
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/redistest"
 	"github.com/dlock/dlock/backend/backendtest/relay"
+	"github.com/dlock/dlock/backend/internal/testhelp/impatient"
 )
 
 // openURL opens a URL until the test ends. No message may contain the word secret.
@@ -44,7 +47,7 @@ func mustWork(t *testing.T, b *Backend) backend.Status {
 // mustRefuse checks the error of a service that does not work: one line with these words, and no secret.
 func mustRefuse(t *testing.T, b *Backend, kind error, words ...string) {
 	t.Helper()
-	_, err := b.Acquire(t.Context(), backendtest.NoWait(requestFor(time.Minute)))
+	_, err := b.Acquire(t.Context(), impatient.NoWait(requestFor(time.Minute)))
 	if !errors.Is(err, kind) {
 		t.Fatalf("error %v, want %v", err, kind)
 	}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/backendtest"
+	"github.com/dlock/dlock/backend/internal/testhelp/impatient"
 	"github.com/dlock/dlock/internal/limited"
 )
 
@@ -132,7 +133,9 @@ func TestQuirks(t *testing.T) {
 	} {
 		_, address := startQuirky(t, tt.quirk, tt.objects...)
 		req := lock("j")
-		req.NoWait = tt.want != nil
+		if tt.want != nil {
+			req = impatient.NoWait(req)
+		}
 		h, err := open(t, address).Acquire(t.Context(), req)
 		if !errors.Is(err, tt.want) {
 			t.Errorf("%+v: %v", tt, err)

@@ -1,9 +1,12 @@
 package zookeeper_test
 
 import (
+	"errors"
 	"fmt"
 	"path"
 	"testing"
+
+	"github.com/go-zookeeper/zk"
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/backendtest"
@@ -71,4 +74,21 @@ func openWarning(t testing.TB, address string, warn func(string)) *zookeeper.Bac
 	b := zookeeper.New(opts)
 	t.Cleanup(func() { b.Close() })
 	return b
+}
+
+// children returns the nodes below a node, which may be missing.
+func children(t testing.TB, c *zk.Conn, path string) []string {
+	t.Helper()
+	nodes, _, err := c.Children(path)
+	if err != nil && !errors.Is(err, zk.ErrNoNode) {
+		t.Fatal(err)
+	}
+	return nodes
+}
+
+func set(t *testing.T, c *zk.Conn, path, data string) {
+	t.Helper()
+	if _, err := c.Set(path, []byte(data), -1); err != nil {
+		t.Fatal(err)
+	}
 }

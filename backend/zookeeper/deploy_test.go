@@ -1,3 +1,5 @@
+//go:build testall
+
 package zookeeper_test
 
 import (
@@ -12,6 +14,7 @@ import (
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/zktest"
+	"github.com/dlock/dlock/backend/internal/testhelp/impatient"
 )
 
 func TestVersionsTLS(t *testing.T) {
@@ -32,7 +35,7 @@ func TestVersionsTLS(t *testing.T) {
 		"for another name":          s.URL("/x") + "&server-name=other",
 		"without TLS":               fmt.Sprintf("zk://localhost:%d/x", s.SecurePort),
 	} {
-		_, err := dial(t, address).Acquire(t.Context(), backendtest.NoWait(exclusive(30*time.Second)))
+		_, err := dial(t, address).Acquire(t.Context(), impatient.NoWait(exclusive(30*time.Second)))
 		if !errors.Is(err, backend.ErrUnavailable) {
 			t.Errorf("%s: %v, want %v", what, err, backend.ErrUnavailable)
 		}

@@ -1,3 +1,5 @@
+//go:build testall
+
 package zookeeper_test
 
 import (
@@ -59,22 +61,13 @@ func cutFollowerOff(t *testing.T, rounds int) {
 	e := zktest.StartCuttable(t, 3, "syncLimit=40", "tickTime=500")
 	leader, follower := e.Leader(t), e.Follower(t)
 	direct := dial(t, leader.URL()+"/x")
-	const ttl = 6 * time.Second
-	spare := 1 + rounds/20 // for rounds in which a busy machine ends the lease before the cut
-	for round := 0; round < rounds; round++ {
+	const ttl = 10 * time.Second
+	for range rounds {
 		h := backendtest.MustAcquire(t, dial(t, follower.URL()+"/x"), exclusive(ttl))
 		k := keep(t, h)
 		next := backendtest.Wait(t, direct, exclusive(ttl))
 		if err := awaitRenewals(t, k, 3); err != nil { // a write that reaches the leader just before the cut is the hardest case
-			if spare == 0 {
-				t.Fatalf("too many leases ended before the cut, the last with: %v", err)
-			}
-			t.Logf("the lease ended before the cut: %v", err)
-			spare--
-			round--
-			_ = h.Release(t.Context(), nil) // the session may have expired
-			backendtest.MustRelease(t, next.Hold(t))
-			continue
+			t.Fatalf("the lease ended before the cut: %v", err)
 		}
 		e.Cut(follower, leader)
 		second := next.Hold(t)

@@ -1,3 +1,5 @@
+//go:build testall
+
 package zookeeper_test
 
 import (
@@ -33,16 +35,6 @@ func exclusive(ttl time.Duration) backend.Request {
 	req := backendtest.Request("j", backendtest.Exclusive)
 	req.TTL = ttl
 	return req
-}
-
-// children returns the nodes below a node, which may be missing.
-func children(t testing.TB, c *zk.Conn, path string) []string {
-	t.Helper()
-	nodes, _, err := c.Children(path)
-	if err != nil && !errors.Is(err, zk.ErrNoNode) {
-		t.Fatal(err)
-	}
-	return nodes
 }
 
 // TestLostAnswers takes and releases a lock again and again, and loses another answer of the server each time.
@@ -131,24 +123,17 @@ func oneDetached(t *testing.T, b *zookeeper.Backend, direct string) error {
 // TestWaiterReconnectsToLeave cancels a wait just after its connection has ended. The entry must not stay until the session expires.
 func TestWaiterReconnectsToLeave(t *testing.T) {
 	t.Parallel()
-	server := zktest.Start(t)
+	server := zktest.Start(t, "maxSessionTimeout=3600000")
 	r := relay.New(t, server.Addr())
-	const tries = 5 // a waiter has one second to leave, which a busy machine may exceed
-	for try := range tries {
-		dir := fmt.Sprint("/leave", try)
-		direct := dial(t, server.URL()+dir)
-		backendtest.MustAcquire(t, direct, exclusive(30*time.Second))
-		w := backendtest.Wait(t, dial(t, "zk://"+r.Addr()+dir), exclusive(30*time.Second))
-		r.Cut()
-		w.Cancel(nil)
-		if err := w.Err(t); !errors.Is(err, context.Canceled) {
-			t.Fatalf("wait: %v", err)
-		}
-		if len(backendtest.InspectOne(t, direct, "j").Waiters) == 0 {
-			return
-		}
+	direct := dial(t, server.URL()+"/leave")
+	backendtest.MustAcquire(t, direct, exclusive(time.Hour))
+	w := backendtest.Wait(t, dial(t, "zk://"+r.Addr()+"/leave"), exclusive(time.Hour))
+	r.Cut()
+	w.Cancel(nil)
+	if err := w.Err(t); !errors.Is(err, context.Canceled) {
+		t.Fatalf("wait: %v", err)
 	}
-	t.Errorf("all %d waiters have stayed in the queue", tries)
+	backendtest.Eventually(t, "the waiter has left", func() bool { return len(backendtest.InspectOne(t, direct, "j").Waiters) == 0 })
 }
 
 // TestExpiredSessionIsALoss cuts a holder off until its session has expired.

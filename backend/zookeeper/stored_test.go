@@ -1,3 +1,5 @@
+//go:build testall
+
 package zookeeper_test
 
 import (
@@ -17,13 +19,6 @@ import (
 	"github.com/dlock/dlock/backend/zookeeper"
 	"github.com/dlock/dlock/internal/boottime"
 )
-
-func set(t *testing.T, c *zk.Conn, path, data string) {
-	t.Helper()
-	if _, err := c.Set(path, []byte(data), -1); err != nil {
-		t.Fatal(err)
-	}
-}
 
 func get(t *testing.T, c *zk.Conn, path string) string {
 	t.Helper()

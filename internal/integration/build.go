@@ -9,7 +9,7 @@ import (
 
 // Build builds the program in the directory source to the absolute path, as it is released. Only the flag -race needs C.
 //
-// Linking takes seconds, and each part of "make test" needs the same programs. go run keeps what it has linked in Go's
+// Linking takes seconds, and several test packages need the same programs. go run keeps what it has linked in Go's
 // cache, which go build does not. So Build lets go run copy the program in place of running it.
 func Build(path, source string, flags ...string) error {
 	c := exec.Command("go", slices.Concat([]string{"run", "-ldflags=-s -w"}, flags, []string{"-exec", "cp", ".", path})...)

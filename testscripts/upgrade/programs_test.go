@@ -1,3 +1,5 @@
+//go:build testall
+
 package upgrade
 
 import (
@@ -5,19 +7,12 @@ import (
 	"testing"
 )
 
-// TestProgram builds the latest release, which runs beside today's dlock on each service. Like TestPrograms, it is not
-// parallel, so it ends before the other tests begin.
-func TestProgram(t *testing.T) { buildReleases(t, func(r release) bool { return r.latest }) }
-
-// TestPrograms builds the older releases that other tests run.
+// TestPrograms builds the releases that other tests run. It isn't parallel, so no server starves beside the compiler.
 func TestPrograms(t *testing.T) {
 	inUse := []int{3, 4} // by TestFullRecord and TestChangeToCron
-	buildReleases(t, func(r release) bool { return *all || slices.Contains(inUse, r.number) })
-}
-
-func buildReleases(t *testing.T, isNeeded func(release) bool) {
 	for _, r := range releases(t) {
-		if isNeeded(r) && (*all || r.inHistory()) {
+		isNeeded := r.latest || slices.Contains(inUse, r.number)
+		if *all || (isNeeded && r.inHistory()) {
 			check(t, execute(top, r.program(t), "version"))
 		}
 	}

@@ -3,6 +3,8 @@ package upgrade
 import (
 	"runtime"
 	"testing"
+
+	"github.com/dlock/dlock/internal/integration"
 )
 
 // store is a running lock service, whose data the tests read and write without dlock. It has numbered places,
@@ -39,10 +41,13 @@ var services = []service{
 	{name: "s3", start: startS3, since: 2},
 }
 
-// TestServices opens the samples of each release, and runs today's dlock beside the latest release.
+// TestServices opens the samples of each release. In "make test-all", it also runs today's dlock beside the latest release.
 func TestServices(t *testing.T) {
 	t.Parallel()
 	for _, s := range services {
+		if s.liveHolders && !integration.All {
+			continue
+		}
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()
 			server, list := s.start(t), releases(t)
@@ -50,7 +55,7 @@ func TestServices(t *testing.T) {
 				if !s.liveHolders {
 					t.Run("sample-"+r.String(), func(t *testing.T) { testSample(t, s, server, r) })
 				}
-				if r.latest || *all {
+				if integration.All && (r.latest || *all) {
 					t.Run("beside-"+r.String(), func(t *testing.T) { testBeside(t, s, server.create(t, len(list)+r.number), r) })
 				}
 			}

@@ -1,3 +1,5 @@
+//go:build testall
+
 package torture_test
 
 import (
@@ -19,7 +21,7 @@ import (
 // control is a broken lock program, with what brings its flaw to light.
 type control struct {
 	flaw    string
-	often   bool // it is tested by "make test", too, since its flaw shows soon
+	often   bool // it is tested by "make test-all", too, since its flaw shows soon
 	passes  bool // it has no flaw: what the harness finds would be the harness's own
 	brief   bool // its flaw shows only at the end
 	ttl     time.Duration

@@ -1,3 +1,5 @@
+//go:build testall
+
 package torture_test
 
 import (
@@ -59,7 +61,7 @@ var allServices = []entry{
 	{"pgbouncer", pgBouncerService},
 }
 
-// quickServices are those of "make test": one setup of each service.
+// quickServices are those of "make test-all": one setup of each service.
 var quickServices = []string{"file", "redis", "redlock", "tair", "zookeeper", "consul", "etcd", "s3", "mysql", "postgres"}
 
 // fullServices are only for "make torture" and "make full". Contenders for those named "-pool" use --pool.

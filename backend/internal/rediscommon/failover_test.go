@@ -1,3 +1,5 @@
+//go:build testall
+
 package rediscommon_test
 
 import (
@@ -8,7 +10,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/backendtest"
@@ -205,21 +206,4 @@ func TestConnectionsAreBounded(t *testing.T) {
 		cancel()
 		all.Wait()
 	})
-}
-
-func TestConnectTimeout(t *testing.T) {
-	t.Parallel()
-	for kind, open := range opens {
-		hosts := map[string]string{"redlock": "a,b,c"}[kind]
-		for value, want := range map[string]time.Duration{"20": 20 * time.Second, "0.5": 500 * time.Millisecond, "": 0, "soon": 0, "-1": 0, "1e99": 0} {
-			b, err := open(kind+"://h"+hosts+"?connect_timeout="+value, backend.Settings{})
-			if err != nil {
-				t.Fatal(err)
-			}
-			if got := b.Limits().Connect; got != want {
-				t.Errorf("%s with %q: %v, want %v", kind, value, got, want)
-			}
-			b.Close()
-		}
-	}
 }

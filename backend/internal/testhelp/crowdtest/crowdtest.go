@@ -21,7 +21,6 @@ func Run(t *testing.T, n int, b, other backend.Backend) {
 	holds, inside := make([]backend.Hold, n), make([]atomic.Bool, n)
 	request := func(lock int) backend.Request {
 		req := backendtest.Request(fmt.Sprint("j", lock), backendtest.Exclusive)
-		req.TTL = 3 * backendtest.Patience // longer than the test, since nothing renews the holders in the background
 		return req
 	}
 	wait := func(lock int) {

@@ -1,4 +1,4 @@
-// Package fullrun lets tests do more in "make full" than in "make test".
+// Package fullrun lets tests do more in "make full" than in "make test-all".
 package fullrun
 
 import "os"

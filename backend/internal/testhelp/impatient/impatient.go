@@ -1,0 +1,11 @@
+// Package impatient is for tests whose subject is giving up. All others use the patient requests of backendtest.
+package impatient
+
+import "github.com/dlock/dlock/backend"
+
+// NoWait makes req one of a plain --no-wait, which gives up on a failing service after a second.
+func NoWait(req backend.Request) backend.Request {
+	req.NoWait = true
+	req.Outage = 0
+	return req
+}

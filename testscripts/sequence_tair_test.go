@@ -1,0 +1,14 @@
+//go:build testall
+
+package testscripts
+
+import (
+	"testing"
+
+	"github.com/dlock/dlock/backend/backendtest/tairtest"
+)
+
+func TestTairSequenceOfBuilds(t *testing.T) {
+	t.Parallel()
+	testBuilds(t, "tair://"+tairtest.Start(t).Addr())
+}
