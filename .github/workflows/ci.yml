@@ -11,20 +11,19 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [test, full, test-upgrade, test-versions]
+        target: [test, test-all, full, test-upgrade, test-versions]
     runs-on: ubuntu-latest
     container:
       image: debian:bookworm
       # The tests create namespaces, wait until orphans are reaped, and keep their servers' data in memory.
       options: --privileged --init --shm-size=4g
-    timeout-minutes: 120
+    timeout-minutes: 180
     steps:
       - run: apt-get update && apt-get install -y --no-install-recommends bzip2 ca-certificates curl git make sudo
       - uses: actions/checkout@v5
         with:
           fetch-depth: 0 # the tests build earlier releases
       - uses: mamba-org/setup-micromamba@v3
-        if: matrix.target != 'test'
         with:
           init-shell: none
       - uses: ./.github/actions/go
@@ -34,19 +33,7 @@ jobs:
           key: dlock-test-${{ matrix.target }}-${{ hashFiles('testscripts/servers/*/go.sum', 'testscripts/upgrade/releases.txt') }}
       # The checkout belongs to the host's user, and the tests are root: Git would refuse to tell the version.
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      # A job that is run again repeats only the parts of make full that have not passed.
-      - uses: actions/cache/restore@v5
-        if: matrix.target == 'full'
-        with:
-          path: .bin/passed
-          key: passed-${{ github.run_id }}-${{ github.run_attempt }}
-          restore-keys: passed-${{ github.run_id }}-
       - run: make ${{ matrix.target }}
-      - uses: actions/cache/save@v5
-        if: failure() && matrix.target == 'full'
-        with:
-          path: .bin/passed
-          key: passed-${{ github.run_id }}-${{ github.run_attempt }}
   go-alone:
     strategy:
       fail-fast: false
