@@ -52,7 +52,7 @@ type Request struct {
 
 	// Outage is how long to keep trying while the service does not work. It only lengthens the limits of contend.Acquire.
 	Outage time.Duration
-	// Connect is the time for the first try, if that is longer than usual. See Limits.Connect.
+	// Connect is the time for each try, if that is longer than usual. See Limits.Connect.
 	Connect time.Duration
 
 	NoWait   bool // fail with a *BusyError instead of waiting

@@ -84,6 +84,7 @@ func (p patience) cut(limit, least time.Duration) time.Duration {
 type timedDriver struct {
 	Driver
 	limit time.Duration
+	usual time.Duration // the limit while the service answers in time
 
 	mayHaveWritten bool      // not every Try was refused outright
 	downSince      time.Time // zero if the service worked at the last Try
@@ -105,7 +106,7 @@ func (d *timedDriver) try(ctx context.Context, limit time.Duration) (backend.Hol
 	if !time.Now().Before(end) {
 		d.limit = max(d.limit, min(2*d.limit, lastTryLimit))
 	} else if !backend.Retryable(err) {
-		d.limit = tryLimit
+		d.limit = d.usual
 	}
 	return hold, err
 }
