@@ -136,7 +136,7 @@ func (shared) release(ctx context.Context, b *Backend, v *view, e *entry) (chang
 func (shared) move(ctx context.Context, b *Backend, v *view, e *entry, to *session, in info) (change, error) {
 	g := v.liveGroup()
 	g.Members[e.Token] = member{to.ttl, to.delay, g.Members[e.Token].unknown}
-	c, err := b.replaceGroup(ctx, v, to, g)
+	c, err := b.replaceGroup(ctx, v, nil, g)
 	c.ops, c.obsolete = append(c.ops, relock(e.pair.Key, e.session, to.id, in)...), append(c.obsolete, e.session)
 	return c, err
 }
@@ -157,12 +157,20 @@ func (v *view) liveGroup() group {
 	return g
 }
 
-// replaceGroup stores the group. If its session does not fit, the group gets a new one. s is the
-// session of the member that joins or moves, or nil. For a new group, the change fails unless the lock is free.
+// replaceGroup stores the group. If its session does not fit, the group gets a new one. For a new
+// group, s is the session of its first member, and the change fails unless the lock is free.
 func (b *Backend) replaceGroup(ctx context.Context, v *view, s *session, g group) (change, error) {
 	ttl, delay := g.needs()
 	if v.group != nil && g.TTL == ttl && g.Delay == delay {
 		return change{ops: []*api.KVTxnOp{replace(v.lock, g)}}, nil
+	}
+	wanted := session{ttl: ttl, delay: delay}
+	if v.group != nil && g.TTL == ttl { // a member whose step starts or ends must not take the others to its node
+		node, err := b.nodeOf(ctx, v.lock.Session)
+		if err != nil {
+			return change{}, err
+		}
+		wanted.node = node
 	}
 	g.TTL, g.Delay = ttl, delay
 	var c change
@@ -175,10 +183,6 @@ func (b *Backend) replaceGroup(ctx context.Context, v *view, s *session, g group
 			return c, err
 		}
 		c.ops = ops
-	}
-	wanted := session{ttl: ttl, delay: delay}
-	if s != nil {
-		wanted.node = s.node
 	}
 	made, err := b.newSession(ctx, v.keys.name+" (shared)", wanted)
 	if err != nil {

@@ -74,7 +74,11 @@ func (h *hold) extend(ctx context.Context, v *view, e *entry, sent boottime.Inst
 	case h.ttl > in.TTL, shorter && left < h.ttl:
 		c, err = h.move(ctx, v, e, session{ttl: h.ttl, delay: delay}, h.ttl, &in)
 	case in.Delay < lockDelay(in.TTL, h.stepStop): // the first step, or a release before 0.9.0 has changed the TTL
-		c, err = h.addDelay(ctx, v, e, delay, &in)
+		wanted := session{ttl: in.TTL, delay: delay}
+		if shorter { // the long lease must not begin again
+			wanted.ttl = min(in.TTL, left.Truncate(time.Second)+time.Second)
+		}
+		c, err = h.addDelay(ctx, v, e, wanted, &in)
 	case shorter:
 		in.Renewal.TTL = h.ttl
 		return v.rewrite(e, in), h.withDelay(backend.NewLease(sent, in.Renewal.End.Sub(sent), h.ttl), in.Delay), nil
@@ -88,12 +92,12 @@ func (h *hold) extend(ctx context.Context, v *view, e *entry, sent boottime.Inst
 
 // addDelay is move for a session that only lacks a lock-delay. The lock stays on its node, since a step may be about to
 // reboot its own host.
-func (h *hold) addDelay(ctx context.Context, v *view, e *entry, delay time.Duration, in *info) (change, error) {
-	node, err := h.b.nodeOf(ctx, e.session)
+func (h *hold) addDelay(ctx context.Context, v *view, e *entry, wanted session, in *info) (c change, err error) {
+	wanted.node, err = h.b.nodeOf(ctx, e.session)
 	if err != nil {
 		return change{}, err
 	}
-	return h.move(ctx, v, e, session{node: node, ttl: in.TTL, delay: delay}, h.ttl, in)
+	return h.move(ctx, v, e, wanted, h.ttl, in)
 }
 
 // withDelay returns the lease of a detached lock whose session has a lock-delay. Like a run, a step relies only on that

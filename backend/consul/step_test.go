@@ -177,6 +177,29 @@ func TestSteps(t *testing.T) {
 			t.Run(what+", "+mode.String(), func(t *testing.T) { test(takeDetached(t, servers[0], mode, time.Hour)) })
 		}
 	}
+	t.Run("a reader's step leaves the group on its node", func(t *testing.T) {
+		first := takeDetached(t, servers[0], backendtest.Shared, time.Hour)
+		node := first.sessions()[0].Node
+		second := takeDetached(t, servers[1], backendtest.Shared, time.Hour)
+		step, _ := second.step(0, time.Second)
+		backendtest.MustRelease(t, step)
+		for _, s := range first.sessions() {
+			if s.Node != node {
+				t.Errorf("%s has moved from %s to %s", s.Name, node, s.Node)
+			}
+		}
+	})
+	t.Run("a step with a shorter TTL adds nothing to the lease", func(t *testing.T) {
+		l := takeDetached(t, servers[0], backendtest.Exclusive, time.Hour)
+		backendtest.Eventually(t, "a part of the lease is over", func() bool {
+			_, lease := l.renew(time.Minute)
+			return lease.TTL < time.Hour-5*time.Second
+		})
+		l.step(time.Minute, time.Second)
+		if ttl, _ := time.ParseDuration(l.sessions()[0].TTL); ttl >= time.Hour || ttl < time.Hour-5*backendtest.Patience {
+			t.Errorf("the session has a TTL of %v", ttl)
+		}
+	})
 	t.Run("the longest grace period counts", func(t *testing.T) {
 		l := takeDetached(t, servers[0], backendtest.Exclusive, 45*time.Second)
 		for _, c := range []struct{ grace, delay time.Duration }{{time.Second, 45 * time.Second}, {50 * time.Second, 51 * time.Second}, {0, 51 * time.Second}} {
