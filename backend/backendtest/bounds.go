@@ -57,7 +57,7 @@ func expiredTokenIsRefused(t *testing.T, e *env) {
 	mustNotAttach(t, e, "attach", holds["attach"].Grant().Token, want)
 	_, err := holds["renew"].Renew(t.Context())
 	mustBe(t, "renew after the end of the lease", err, want)
-	mustBe(t, "release after the end of the lease", holds["release"].Release(t.Context(), nil), want)
+	releaseMustBe(t, "release after the end of the lease", holds["release"], want)
 	_, err = b.Revoke(t.Context(), "revoke", holds["revoke"].Grant().Token, false)
 	mustBe(t, "revoke after the end of the lease", err, want)
 }

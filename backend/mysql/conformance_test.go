@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/dlock/dlock/backend"
@@ -25,18 +26,28 @@ func open(t testing.TB, address, namespace string) *Backend {
 // modes are the options that select each mode.
 var modes = []string{"mode=table", "mode=pessimistic"}
 
+// patient waits for a paused server, as with a long connect_timeout. A try that gives up closes its connection, which is
+// also the waiter's place in the queue.
+type patient struct{ *Backend }
+
+func (p patient) Acquire(ctx context.Context, req backend.Request) (backend.Hold, error) {
+	req.Connect = backendtest.Patience
+	return p.Backend.Acquire(ctx, req)
+}
+
 func TestConformance(t *testing.T) {
 	t.Parallel()
-	server, db := mysqltest.Start(t), 0
+	server := mysqltest.Start(t)
+	var databases atomic.Int32
 	for _, mode := range modes {
 		t.Run(mode, func(t *testing.T) {
+			t.Parallel()
 			backendtest.Run(t, "dlock", func(t *testing.T) backendtest.Service {
-				db++
-				name := fmt.Sprint("db", db)
+				name := fmt.Sprint("db", databases.Add(1))
 				server.Database(name)
 				address := server.URL(name) + "?" + mode
 				return backendtest.Service{
-					Dial:  func(namespace string) backend.Backend { return open(t, address, namespace) },
+					Dial:  func(namespace string) backend.Backend { return patient{open(t, address, namespace)} },
 					Crash: func(_ backend.Backend, h backend.Hold) { crash(h) },
 					DialVia: func(via func(string) string) backend.Backend {
 						return open(t, strings.Replace(address, server.Addr(), via(server.Addr()), 1), "dlock")
