@@ -351,3 +351,19 @@ func TestMargin(t *testing.T) {
 		}
 	})
 }
+
+func TestWaitersOutsideTheRecordCountAsAhead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := (&memorytest.Server{Room: 2}).Open("")
+		backendtest.MustAcquire(t, b, exclusive())
+		for want := range 5 {
+			time.Sleep(time.Second)
+			ahead, req := make(chan int, 1), exclusive()
+			req.Waiting = func(w backend.Wait) error { ahead <- w.Ahead; return nil }
+			backendtest.Acquire(t, b, req)
+			if got := <-ahead; got != want {
+				t.Errorf("%d waiters ahead, want %d", got, want)
+			}
+		}
+	})
+}

@@ -581,3 +581,14 @@ func TestLateWaiter(t *testing.T) {
 	}
 	took(t, r, at(5), claim("slow", exclusive)) // late again, but nobody was quicker
 }
+
+func TestPromotePassesAnExpiredHolder(t *testing.T) {
+	var r Record
+	took(t, &r, at(0), claim("a", exclusive))
+	busy(t, &r, at(0), claim("b", exclusive), 0)
+	p := Push{Offer: sec, Reaches: func(string) bool { return true }, Tell: func(string, bool) {}}
+	p.Promote(&r, at(11), 1)
+	if len(r.Holders) != 1 || r.Holders[0].Token != "b" {
+		t.Errorf("holders %+v, want b", r.Holders)
+	}
+}

@@ -91,3 +91,20 @@ func TestDetachingADetachedLockIsNoRestore(t *testing.T) {
 		}
 	})
 }
+
+// Only the holder and the waiters ahead may have had the lock, so the waiter's own TTL does not count.
+func TestLossCostsOnlyTheTTLOfOthers(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		s := &memorytest.Server{}
+		backendtest.MustAcquire(t, s.Open(""), exclusive())
+		time.Sleep(time.Second) // see waitFor
+		req := exclusive()
+		req.TTL = time.Hour
+		req.Waiting = func(backend.Wait) error { s.Wipe(); return nil }
+		began := time.Now()
+		backendtest.MustAcquire(t, s.Open(""), req)
+		if waited := time.Since(began); waited < 30*time.Second || waited > 35*time.Second {
+			t.Errorf("the waiter got the lock after %v", waited)
+		}
+	})
+}

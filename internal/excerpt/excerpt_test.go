@@ -21,6 +21,7 @@ func TestOf(t *testing.T) {
 		"next line":          {"panicked at a.rs:1:2:|boom|a|" + five, "panicked at a.rs:1:2:|boom|…|" + five},
 		"heading at the end": {"a|Error:", "a|Error:"},
 		"frames":             {"a|Error: x| at 1| at 2| at 3| at 4| at 5|bye", "a|Error: x| at 1| at 2|…|bye"},
+		"few frames":         {"1|2|3|4|Error: x| at 1| at 2", "3|4|Error: x| at 1| at 2"},
 		"long line":          {"a|" + long, strings.Repeat("я", 400) + "…"},
 		"long error": {
 			"Error: " + long + " root|" + five,
