@@ -43,6 +43,7 @@ func TestDecide(t *testing.T) {
 			{Options: daily, asked: at(0)}, {Options: daily, asked: at(7 * day)}, {Options: daily, asked: at(h)},
 			{Options: daily, asked: at(day)}, {Options: daily, asked: at(7 * day)}}},
 		{"the only clock steps back a little", "rs", []attempt{{Options: plain, asked: at(h)}, {Options: plain, asked: at(0)}}},
+		{"it steps back while the period grows", "rs", []attempt{{Options: hourly, asked: at(5 * h)}, {Options: plain, asked: at(0)}}},
 	} {
 		s, got := &service{}, ""
 		for _, a := range c.attempts {

@@ -155,6 +155,14 @@ func TestRefusalsWarnOncePerPeriod(t *testing.T) {
 	}
 }
 
+func TestFirstRefusalIsNoMissedRun(t *testing.T) {
+	s := &service{}
+	s.refuse(t, attempt{Options: Options{Period: calendar("day", time.UTC)}, asked: monday})
+	if job := s.jobsAt(t, monday.Add(time.Hour))[0]; job.Missed {
+		t.Errorf("missed, although the day is not over: %+v", job)
+	}
+}
+
 func TestRefusalWithRetryFailed(t *testing.T) {
 	a := attempt{Options: Options{Period: calendar("day", time.UTC), RetryFailed: true}, asked: monday}
 	for _, c := range []struct {
@@ -163,7 +171,7 @@ func TestRefusalWithRetryFailed(t *testing.T) {
 	}{{0, false, true}, {0, true, true}, {1, false, false}} {
 		s := &service{}
 		s.mustRun(t, attempt{Options: a.Options, asked: monday, exit: c.exit, crashes: c.running})
-		if r := s.refuse(t, a); (r.Started != nil) != c.started || r.Warn == c.started {
+		if r := s.refuse(t, a); (r.Started != nil) != c.started || r.Warn == c.started || c.started && r.Started.Running != c.running {
 			t.Errorf("%+v: %+v", c, r)
 		}
 	}
