@@ -238,3 +238,18 @@ func TestCommandIsStoppedWithItsChildren(t *testing.T) {
 	err = Command{Text: "sleep 600", Limit: 10 * time.Millisecond}.Deliver(t.Context(), "")
 	contains(t, fmt.Sprint(err), "stopped after 10ms")
 }
+
+func TestBriefRecoveryDoesNotCostTheReminder(t *testing.T) {
+	simulate(t, func(f *fleet) {
+		problem := []status.Finding{{Lock: "stuck", Kind: status.Problem, Text: "problem: damaged"}}
+		f.others = problem
+		f.round()
+		f.want("1 new alarm")
+		time.Sleep(reminderPause)
+		f.others = nil
+		f.round()
+		f.others = problem
+		f.round()
+		f.want("reminder, 1 alarm still open")
+	})
+}

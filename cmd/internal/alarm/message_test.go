@@ -150,3 +150,9 @@ func TestOrderOfRoom(t *testing.T) {
 		}
 	}
 }
+
+func TestLongFindingLeavesRoomForTheLastLines(t *testing.T) {
+	found := status.Finding{Lock: "job", Text: "failed " + strings.Repeat(".", 2*mostBytes), Log: []string{"  | the cause"}}
+	n := news{alarms: []fault{{topic{Lock: "job"}, []status.Finding{found}}}}
+	contains(t, Check{Suggest: suggest, Hide: hideNothing}.message(n, nil), "\njob: failed", "\n  | the cause")
+}
