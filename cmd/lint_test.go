@@ -56,6 +56,7 @@ AT2 dlock run j -- job >out && ping => 1 job
 AT2 root (cd /srv && DAILY j -- job) => 1 job
 AT2 app if true; then DAILY j -- job; fi => 1 job
 SHELL = "/bin/bash"⏎AT2 DAILY j -- diff <(a) <(b) => 1 job
+SHELL=/bin/bash⏎AT2 DAILY --max-run $'1h' j -- job => 1 job
 T=soon⏎AT2 . ./env; DAILY --max-run $T j -- job => 1 job
 T=soon⏎AT2 T=1h; DAILY --max-run $T j -- job => 1 job
 T=soon⏎AT2 DAILY --max-run ${T:+1h} j -- job => 1 job
@@ -65,9 +66,11 @@ AT2 DAILY j -- job⏎DLOCK_TTL=soon => 1 job
 AT2 echo dlock run --wrong => 0 jobs
 AT2 nice -n5 ssh host dlock run --wrong => warning: the line seems to call dlock
 AT2 dlock inspect run => 0 jobs
+AT2 pgrep dlock => 0 jobs
 AT2 other 'open => 0 jobs
 # dlock-lint: ignore⏎AT2 dlock run --wrong⏎AT2 DAILY j -- job => 1 job
 AT2 DAILY j -- a⏎AT2 DAILY j a => 2 jobs
+A=1⏎AT2 DAILY j -- a⏎A=2⏎A=1⏎AT2 DAILY j -- a => 2 jobs
 AT2 DAILY j -- ~/a⏎AT2 DAILY j -- /home/app/a => 2 jobs
 AT2 DAILY j-$A -- a⏎AT2 DAILY j-$B -- b => 2 jobs
 AT2 ann DAILY j -- a⏎AT2 bob DAILY j -- b => 2 jobs
@@ -77,6 +80,7 @@ AT2 . ./a; DAILY j -- a⏎AT2 . ./b; DAILY j -- b => 2 jobs
 AT2 cd a && DAILY --backend-file url j -- a⏎AT2 cd b && DAILY --backend-file url j -- b => 2 jobs
 0 * * * * DAILY j -- job => tab:1: error: j: cron starts this job every hour, but --cron '0 2 * * *' allows one run a day⏎  hint: use --cron '0 * * * *'
 AT2 dlock run --cron '0 2 1-30 * *' j -- job => error: j: cron starts
+@daily dlock run --cron @weekly j -- job => allows one run a week
 @hourly app cd /srv && nice -n 5 ionice -c3 timeout -k 5 1h env A=b /usr/bin/DAILY j -- job => error: j: cron starts
 @hourly cd $HOME && DAILY --log $HOME/log "$NAME" -- job => error: cron starts
 @hourly /bin/bash -l -c "cd /srv && DAILY j -- job" => error: j: cron starts
