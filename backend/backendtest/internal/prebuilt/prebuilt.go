@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/dlock/dlock/backend/backendtest/internal/cache"
@@ -28,7 +29,8 @@ func (s Server) Find(t testing.TB) (path string, ok bool) {
 	if path, err := exec.LookPath(s.Program); err == nil {
 		return path, true
 	}
-	dir, err := cache.Get("conda-"+s.Package, s.install)
+	name := "conda-" + strings.ReplaceAll(s.Package, "=", "-") // env(1) takes a path with = for a variable
+	dir, err := cache.Get(name, s.install)
 	if err != nil {
 		t.Logf("building %s, since conda-forge's %s is unavailable: %v", s.Pinned, s.Package, err)
 		return "", false

@@ -20,7 +20,7 @@ func TestFind(t *testing.T) {
 		"the version matters":     {"", false, map[string]string{"server": "", "micromamba": installs}, ""},
 		"the pinned one is built": {"1", true, map[string]string{"server": "", "micromamba": installs}, ""},
 		"on PATH":                 {"1", false, map[string]string{"server": "", "micromamba": installs}, "/programs/server"},
-		"from conda-forge":        {"1", false, map[string]string{"micromamba": installs}, "/conda-server=1/bin/server"},
+		"from conda-forge":        {"1", false, map[string]string{"micromamba": installs}, "/conda-server-1/bin/server"},
 		"conda-forge lacks it":    {"1", false, map[string]string{"micromamba": fails}, ""},
 		"without micromamba":      {"1", false, nil, ""},
 	} {
