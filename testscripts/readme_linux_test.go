@@ -42,10 +42,13 @@ func TestReadmeWorksWhenPasted(t *testing.T) {
 			fmt.Fprintf(&screen, "$ %s\n%s", command, output)
 		}
 		if block.language == "console" {
-			compareTranscript(t, screen.String(), block.text)
+			compareTranscript(t, ifThereIsRoom.ReplaceAllString(screen.String(), ""), block.text)
 		}
 	}
 }
+
+// ifThereIsRoom matches what the table of dlock inspect only shows when the times and the PID happen to be short.
+var ifThereIsRoom = regexp.MustCompile(`, took \S+`)
 
 // pastedCommands returns the commands that a reader copies from a block.
 func pastedCommands(t *testing.T, block codeBlock) []string {

@@ -79,6 +79,7 @@ func TestStepsEndBeforeTheNextJob(t *testing.T) {
 		"another group":    "bash -c 'set -m; " + hiddenStep + " & set +m; wait'",
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			together(t, stops, func(t *testing.T, stop string) {
 				term := newStepTerminal(t, job)
 				term.typed("dlock run --grace 0.2 j sh job.sh\n")

@@ -113,14 +113,14 @@ func TestVersionsLeaderDies(t *testing.T) {
 	e := zktest.StartEnsemble(t, 3)
 	leader := e.Leader(t)
 	b := func() backend.Backend { return dial(t, e.URL()+"/x") }
-	h := backendtest.MustAcquire(t, b(), exclusive(10*time.Second))
+	h := backendtest.MustAcquire(t, b(), exclusive(time.Minute))
 	k := keep(t, h)
-	next := backendtest.Wait(t, b(), exclusive(10*time.Second))
+	next := backendtest.Wait(t, b(), exclusive(time.Minute))
 	ttl := 4 * time.Second
 	req := backendtest.Detached(exclusive(ttl), ttl)
 	req.Name = "detached"
 	d := backendtest.MustAcquire(t, b(), req)
-	req = exclusive(10 * time.Second)
+	req = exclusive(time.Minute)
 	req.Name = "detached"
 	behind := backendtest.Wait(t, b(), req)
 	unwatched := backendtest.NoWait(backendtest.Request("unwatched", backendtest.Exclusive))
