@@ -57,7 +57,8 @@ lint:
 	go vet ./...
 	go vet -tags testall,full,kubernetes,versions,containers ./...
 	for os in darwin freebsd; do \
-		GOOS=$$os go vet -tags testall ./... && GOOS=$$os go build -ldflags='-s -w' -o dist/$$os/dlock . || exit; done
+		GOOS=$$os go vet ./... && GOOS=$$os go vet -tags testall ./... && \
+		GOOS=$$os go build -ldflags='-s -w' -o dist/$$os/dlock . || exit; done
 	go tool -modfile=tools/lint/go.mod staticcheck -tags testall ./...
 	./tools/check-api
 	go vet -C tools/nfpm .
