@@ -1,0 +1,126 @@
+package retry
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/dlock/dlock/backend"
+)
+
+const (
+	// maxLearned limits the timeout that slow answers lead to, so that a fresh attempt still fits into every budget.
+	maxLearned = 10 * time.Second
+	// slowAnswer is the answer time from which a message calls a server slow.
+	slowAnswer = 500 * time.Millisecond
+)
+
+// server is what this process has learned about the server at one address.
+type server struct {
+	address string
+
+	mu      sync.Mutex
+	slowest time.Duration // of the recent answers
+	last    time.Duration // the time that the last answer took
+	usedUp  time.Duration // the timeout of OnServer that has expired last, or 0 if the last one hasn't
+}
+
+var servers sync.Map // from an address to its *server
+
+func serverAt(address string) *server {
+	s, found := servers.Load(address)
+	if !found {
+		s, _ = servers.LoadOrStore(address, &server{address: address})
+	}
+	return s.(*server)
+}
+
+// Request is a request on its way to a server.
+type Request struct {
+	timer  *timer
+	server *server
+	sent   time.Time
+}
+
+// Sent notes that a request leaves for the server at address, which must contain no secret. If that server has been slow,
+// the timeouts of ctx wait longer for this answer.
+func Sent(ctx context.Context, address string) Request {
+	r := Request{timerOf(ctx), serverAt(address), time.Now()}
+	wait := Timeout(address, 0)
+	for t := r.timer; t != nil; t = t.outer {
+		t.expect(r.server, wait)
+	}
+	return r
+}
+
+// Answered notes that the server has answered, and learns how long that took.
+func (r Request) Answered() {
+	took := time.Since(r.sent)
+	r.server.mu.Lock()
+	r.server.slowest = max(took, r.server.slowest/4*3)
+	r.server.last = took
+	r.server.mu.Unlock()
+	r.Progressed()
+}
+
+// Progressed is Answered for an answer whose delay says nothing about the next one, such as the end of a wait on the
+// server, or the kernel's part of a new connection.
+func (r Request) Progressed() {
+	for t := r.timer; t != nil; t = t.outer {
+		t.answer(r.sent)
+	}
+}
+
+// Timeout returns how long to wait for one answer of the server at address: the usual time, or longer after slow answers.
+// Silence doesn't lengthen it.
+func Timeout(address string, usual time.Duration) time.Duration {
+	s := serverAt(address)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return max(usual, min(2*s.slowest, maxLearned))
+}
+
+// OnServer is WithTimeout for one of several servers, which a client soon gives up to ask another. If that server has used
+// up its last timeout, this one is twice as long, since all of them may be slow.
+func OnServer(ctx context.Context, address string, usual time.Duration) (context.Context, context.CancelFunc) {
+	s := serverAt(address)
+	s.mu.Lock()
+	d := max(usual, min(2*s.usedUp, maxLearned))
+	s.mu.Unlock()
+	t := newTimer(ctx, d, timeout)
+	return t, sync.OnceFunc(func() {
+		finished := t.Err() == nil
+		t.stop()
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if t.hasExpired() {
+			s.usedUp = d
+		} else if finished {
+			s.usedUp = 0
+		}
+	})
+}
+
+// Explain returns err, unless it reports no answer from a server that has been answering slowly. Then the message says how
+// slowly. ctx must come from WithTimeout or WithBudget, or be that of an attempt.
+func Explain(ctx context.Context, err error) error {
+	t := timerOf(ctx)
+	if t == nil || !errors.Is(err, backend.ErrNoAnswer) {
+		return err
+	}
+	t.mu.Lock()
+	s := t.server
+	t.mu.Unlock()
+	if s == nil {
+		return err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.last < slowAnswer {
+		return err
+	}
+	msg := fmt.Sprintf("%s is too slow: its last answer took %v, and the next one didn't arrive in time", s.address, s.last.Round(100*time.Millisecond))
+	return &backend.ServiceError{Msg: msg, Kind: backend.ErrNoAnswer, Err: err, Final: !backend.Retryable(err), Unchanged: backend.Unchanged(err)}
+}
