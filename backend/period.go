@@ -21,7 +21,7 @@ type PeriodStore interface {
 	// LoadPeriod returns the record of a lock. It sees each SwapPeriod that has succeeded before.
 	LoadPeriod(ctx context.Context, name string) (PeriodRecord, error)
 
-	// SwapPeriod stores text if the record is still old, as LoadPeriod returned it, and reports whether it did. Of
+	// SwapPeriod stores text if the record is still old, as LoadPeriod or Inspect returned it, and reports whether it did. Of
 	// several calls with the same old, at most one succeeds. After an error, the outcome is unknown. A service whose
 	// data expires keeps the record at least for keep. Several callers may write at once, also without the lock.
 	SwapPeriod(ctx context.Context, name string, old PeriodRecord, text []byte, keep time.Duration) (bool, error)

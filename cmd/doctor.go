@@ -16,6 +16,7 @@ import (
 	"github.com/dlock/dlock/cmd/internal/show/doctor"
 	"github.com/dlock/dlock/cmd/internal/show/terminal"
 	"github.com/dlock/dlock/internal/locks"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 // doctorOptions are the flags of dlock doctor.
@@ -86,7 +87,7 @@ func (a *app) doctor(o *doctorOptions) error {
 	if err := checkTTL(ttl, limits); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(untilSignal(), locks.RequestLimit)
+	ctx, cancel := retry.WithBudget(untilSignal(), retry.QuerySilence)
 	defer cancel()
 	jobs := doctor.Options{TTL: ttl, Outage: limits.Outage}
 	if o.named {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/internal/boottime"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 const (
@@ -101,7 +102,7 @@ func (k *Keeper) proceed(now boottime.Instant) {
 }
 
 // start starts a renewal. Short timeouts limit the number of connections to a silent service. One try at a time has a
-// third of the TTL, so that a very slow service still works. No try goes on when a success would come too late.
+// third of the TTL for each answer, so that a very slow service still works. No try goes on when a success would come too late.
 func (k *Keeper) start(now boottime.Instant, l backend.Lease) {
 	t, c := &k.tries, &try{began: now}
 	timeout := overlaps * l.RetryEvery()
@@ -109,16 +110,19 @@ func (k *Keeper) start(now boottime.Instant, l backend.Lease) {
 		t.patient = c
 		timeout = max(timeout, l.TTL/3)
 	}
+	left := backend.MaxTTL
 	if l.Ends() {
-		timeout = min(timeout, l.StopAt(k.cfg.Grace).Sub(now))
+		left = l.StopAt(k.cfg.Grace).Sub(now)
 	}
 	t.newest = c
 	t.inFlight++
 	go func() {
-		ctx, cancel := context.WithTimeout(k.ctx, timeout)
+		ctx, stop := context.WithTimeout(k.ctx, left)
+		defer stop()
+		ctx, cancel := retry.WithTimeout(ctx, timeout)
 		defer cancel()
 		lease, err := k.renewer.Renew(ctx)
-		t.answers <- answer{c, lease, err}
+		t.answers <- answer{c, lease, retry.Explain(ctx, err)}
 	}()
 }
 

@@ -48,7 +48,7 @@ func periodIsStored(t *testing.T, e *env) {
 	mustEnd(t, h, &backend.Result{})
 	mustEnd(t, e.acquire(t, run("two")), &backend.Result{ExitCode: 1})
 
-	mustLoadPeriod(t, e.periods(t), "j", longest)
+	loaded := mustLoadPeriod(t, e.periods(t), "j", longest)
 	mustLoadPeriod(t, e.periods(t), "J", "")
 	mustLoadPeriod(t, e.clientIn(t, "other").(backend.PeriodStore), "j", "")
 	list, err := e.client(t).Inspect(t.Context())
@@ -58,6 +58,8 @@ func periodIsStored(t *testing.T, e *env) {
 	for _, shown := range append(list, InspectOne(t, b, "j")) {
 		if p := shown.Period; p == nil || string(p.Text) != longest || time.Since(p.Now).Abs() > Patience {
 			t.Errorf("inspect does not show the period of %q with the present time", shown.Name)
+		} else if p.Version != loaded.Version {
+			t.Errorf("inspect shows the version %q, but a swap needs %q", p.Version, loaded.Version)
 		}
 	}
 }

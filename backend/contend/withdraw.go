@@ -7,20 +7,21 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/internal/cleanup"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 // withdraw undoes a request that did not get its lock. Like a release, it outlasts no outage that is longer than the lease.
-func withdraw(ctx context.Context, req backend.Request, d *timedDriver) {
+func (c *contest) withdraw(ctx context.Context) {
 	scope := cleanup.From(ctx)
-	if !d.mayHaveWritten || errors.Is(context.Cause(ctx), backend.ErrClosed) {
+	if !c.mayHaveWritten || errors.Is(context.Cause(ctx), backend.ErrClosed) {
 		scope = cleanup.Scope{} // the service would only keep refusing
 	}
-	outage := min(scope.Outage, req.TTL)
-	if !d.downSince.IsZero() && time.Since(d.downSince) >= max(outage, outageLimit) {
+	outage := min(scope.Outage, c.req.TTL)
+	if !c.downSince.IsZero() && time.Since(c.downSince) >= max(outage, unaskedPatience) {
 		outage = 0 // the request has already waited that long
 	}
-	scope.Run(ctx, outage+lastChance, func(ctx context.Context) bool {
-		d.Withdraw(ctx)
+	scope.Run(ctx, outage+retry.LastChance, func(ctx context.Context) bool {
+		c.driver.Withdraw(ctx)
 		return ctx.Err() == nil
 	})
 }
@@ -28,5 +29,5 @@ func withdraw(ctx context.Context, req backend.Request, d *timedDriver) {
 // Undo is Retry for the requests of Driver.Withdraw. Its first try is longer, because the request before it has often
 // taken its connection with it.
 func Undo(ctx context.Context, try func(context.Context) error) error {
-	return retry(ctx, shortTryLimit, lastTryLimit, try)
+	return retry.Do(ctx, retry.Withdraw, try)
 }

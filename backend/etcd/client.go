@@ -15,6 +15,7 @@ import (
 	"github.com/dlock/dlock/internal/dial"
 	"github.com/dlock/dlock/internal/httpclient"
 	"github.com/dlock/dlock/internal/limited"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 const (
@@ -75,7 +76,7 @@ type request struct {
 
 // call sends a request and decodes the answer into out.
 func (b *Backend) call(ctx context.Context, path string, in, out any, once bool) error {
-	if deadline, ok := ctx.Deadline(); !ok || time.Until(deadline) > longestAnswer {
+	if deadline, ok := retry.Deadline(ctx); !ok || time.Until(deadline) > longestAnswer {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, answerLimit)
 		defer cancel()
@@ -171,7 +172,7 @@ func (b *Backend) sendAs(ctx context.Context, c *client, r request) error {
 // post sends a request to one server. left is the number of servers still to try, including this one. A request that may be
 // repeated gets only its share of the time until the deadline, so that a silent server leaves time for the others.
 func (b *Backend) post(ctx context.Context, c *client, server, left int, body []byte, r request) error {
-	if deadline, ok := ctx.Deadline(); ok && left > 1 && !r.once {
+	if deadline, ok := retry.Deadline(ctx); ok && left > 1 && !r.once {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/time.Duration(left))
 		defer cancel()

@@ -17,6 +17,7 @@ import (
 	"github.com/dlock/dlock/internal/boottime"
 	"github.com/dlock/dlock/internal/httpclient"
 	"github.com/dlock/dlock/internal/limited"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 // path returns the path of a Lease, or that of all Leases.
@@ -116,7 +117,7 @@ func (b *Backend) watch(ctx context.Context, l lease, changed func(lease) bool) 
 
 func (b *Backend) watchAfter(ctx context.Context, object, version string, changed func(lease) bool) error {
 	query := url.Values{"watch": {"1"}, "fieldSelector": {"metadata.name=" + object}, "resourceVersion": {version}}
-	if end, ok := ctx.Deadline(); ok {
+	if end, ok := retry.Deadline(ctx); ok {
 		query.Set("timeoutSeconds", strconv.Itoa(int(time.Until(end)/time.Second)+1))
 	}
 	resp, err := b.send(httpclient.Watch(ctx), http.MethodGet, b.path("")+"?"+query.Encode(), nil)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 // explainLimit is how long explainLock waits. NOWAIT does not apply to the lock of a table on MySQL.
@@ -40,7 +41,7 @@ const blockedAfter = 250 * time.Millisecond
 // would lose its connection, and never learn the cause. So a second connection interrupts a statement that waits for a
 // table. The returned function ends this, and reports whether it happened.
 func (s *session) interruptIfBlocked(ctx context.Context) (stop func() bool) {
-	if deadline, ok := ctx.Deadline(); !ok || time.Until(deadline) > statementLimit {
+	if deadline, ok := retry.Deadline(ctx); !ok || time.Until(deadline) > statementLimit {
 		return func() bool { return false }
 	}
 	ctx, cancel := context.WithCancel(ctx)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dlock/dlock/backend/internal/sqlcommon"
 	"github.com/dlock/dlock/internal/boottime"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 const (
@@ -96,7 +97,7 @@ func (b *Backend) session(ctx context.Context, idle *session) (*session, error) 
 	}
 	if !p.takesOver {
 		limit := replaceLimit
-		if deadline, ok := ctx.Deadline(); ok {
+		if deadline, ok := retry.Deadline(ctx); ok {
 			limit = min(limit, time.Until(deadline)/4) // the request needs the rest of its time
 		}
 		var cancel context.CancelFunc

@@ -14,6 +14,7 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/internal/boottime"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 // hostLimit is how long dlock waits for the other servers after one has answered as a primary.
@@ -107,7 +108,7 @@ func (b *Backend) askAll(ctx context.Context) []attempt {
 	var first sync.Once
 	hurry := func() {
 		limit := hostLimit
-		if deadline, ok := ctx.Deadline(); ok {
+		if deadline, ok := retry.Deadline(ctx); ok {
 			limit = min(limit, time.Until(deadline)/2) // the request needs the rest of its time
 		}
 		time.AfterFunc(limit, cancel)

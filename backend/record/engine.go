@@ -14,6 +14,7 @@ import (
 	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/backend/internal/pending"
 	"github.com/dlock/dlock/internal/boottime"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 // Engine is a complete lock service on top of a Store. It loads the record of a lock, applies the
@@ -156,7 +157,7 @@ func giveWay(ctx context.Context, conflicts int, longest time.Duration) error {
 		return nil
 	}
 	pause := rand.N(min(time.Millisecond<<min(conflicts, 10), longest))
-	if end, ok := ctx.Deadline(); ok && time.Until(end) < pause+reserve && conflicts > 3 {
+	if end, ok := retry.Deadline(ctx); ok && time.Until(end) < pause+reserve && conflicts > 3 {
 		return errCrowded
 	}
 	if contend.Sleep(ctx, pause) != nil {

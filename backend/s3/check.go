@@ -61,7 +61,7 @@ func (b *Backend) checkWrites(ctx context.Context) []backend.Check {
 	ctx, cancel := context.WithTimeout(ctx, checkLimit)
 	defer cancel()
 	rounds := 0
-	err := retry(ctx, func() error { return b.checkConditions(ctx, true) })
+	err := repeat(ctx, func() error { return b.checkConditions(ctx, true) })
 	if err == nil {
 		rounds, err = b.raceRounds(ctx)
 	}

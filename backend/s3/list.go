@@ -64,7 +64,7 @@ func (st store) readAll(ctx context.Context, names map[string]string) (map[strin
 			defer func() { <-slots }()
 			var storedName string
 			var d record.Document
-			err := retry(ctx, func() (err error) {
+			err := repeat(ctx, func() (err error) {
 				storedName, d, err = st.read(ctx, key)
 				return err
 			})
@@ -91,8 +91,8 @@ func (st store) readAll(ctx context.Context, names map[string]string) (map[strin
 	return docs, nil
 }
 
-// retry repeats a request a few times. Among thousands, S3 usually fails some.
-func retry(ctx context.Context, send func() error) error {
+// repeat repeats a request a few times. Among thousands, S3 usually fails some.
+func repeat(ctx context.Context, send func() error) error {
 	for pause := 50 * time.Millisecond; ; pause *= 2 {
 		if err := send(); !backend.Retryable(err) || pause > 200*time.Millisecond || contend.Sleep(ctx, pause) != nil {
 			return err
@@ -109,7 +109,7 @@ func (b *Backend) listKeys(ctx context.Context) (map[string]string, error) {
 			Keys []string `xml:"Contents>Key"`
 			Next string   `xml:"NextContinuationToken"`
 		}
-		err := retry(ctx, func() error {
+		err := repeat(ctx, func() error {
 			a, err := b.send(ctx, request{method: http.MethodGet, query: query})
 			if err != nil {
 				return err

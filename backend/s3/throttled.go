@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend/contend"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 const (
@@ -30,7 +31,7 @@ func (b *Backend) whileThrottled(ctx context.Context, send func() (answer, error
 		}
 		b.throttled.Store(true)
 		pause := throttlePause + rand.N(throttlePause/5)
-		if end, ok := ctx.Deadline(); repeats == mostRepeats || ok && time.Until(end) < pause || contend.Sleep(ctx, pause) != nil {
+		if end, ok := retry.Deadline(ctx); repeats == mostRepeats || ok && time.Until(end) < pause || contend.Sleep(ctx, pause) != nil {
 			return a, err
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 // foreground is how long a cleanup may block its caller.
@@ -55,15 +56,16 @@ func For(ctx context.Context, req backend.Request) context.Context {
 }
 
 // Run calls undo, even if ctx has ended, and waits for up to a second. With a Group, undo then continues in the background
-// until limit is over.
-func (s Scope) Run(ctx context.Context, limit time.Duration, undo func(context.Context) (settled bool)) {
+// until the budget is used up.
+func (s Scope) Run(ctx context.Context, budget time.Duration, undo func(context.Context) (settled bool)) {
+	ctx = retry.Aside(context.WithoutCancel(ctx))
 	if s.Group == nil {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), foreground)
+		ctx, cancel := context.WithTimeout(ctx, foreground)
 		defer cancel()
 		undo(ctx)
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), limit)
+	ctx, cancel := retry.WithBudget(ctx, budget)
 	t := &task{req: s.Request, cancel: cancel, done: make(chan struct{})}
 	s.Group.add(t)
 	go func() {

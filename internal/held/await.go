@@ -9,10 +9,13 @@ import (
 	"github.com/dlock/dlock/backend"
 )
 
-// Await returns the result of a request that should end with ctx. If the request still runs overtime after that, for
+// AbandonAfter is how long a request may ignore the end of its context.
+const AbandonAfter = time.Second
+
+// Await returns the result of a request that should end with ctx. If the request still runs a delay after that, for
 // example on a file system that hangs, Await abandons it and returns backend.ErrNoAnswer. A panic of the request
 // continues in the caller, which can then stop its command.
-func Await[T any](ctx context.Context, overtime time.Duration, request func() (T, error)) (none T, _ error) {
+func Await[T any](ctx context.Context, delay time.Duration, request func() (T, error)) (none T, _ error) {
 	var (
 		value    T
 		err      error
@@ -33,7 +36,7 @@ func Await[T any](ctx context.Context, overtime time.Duration, request func() (T
 	case <-ctx.Done():
 		select {
 		case <-done:
-		case <-time.After(overtime):
+		case <-time.After(delay):
 			return none, &backend.ServiceError{Msg: backend.ErrNoAnswer.Error(), Kind: backend.ErrNoAnswer, Err: context.Cause(ctx)}
 		}
 	}

@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/internal/boottime"
 	"github.com/dlock/dlock/internal/cleanup"
 	"github.com/dlock/dlock/internal/patience"
+	"github.com/dlock/dlock/internal/retry"
 	"github.com/dlock/dlock/renew"
 )
 
@@ -43,9 +43,9 @@ type Options struct {
 
 func (o Options) finishLimit(lease backend.Lease) time.Duration {
 	if o.ForJob {
-		return patience.Limit(patience.FinishingJob(o.Outage, lease, o.Grace))
+		return retry.Outlast(patience.FinishingJob(o.Outage, lease, o.Grace))
 	}
-	return patience.Limit(patience.Finishing(o.Outage))
+	return retry.Outlast(patience.Finishing(o.Outage))
 }
 
 // Lock is a lock that keeps itself until Release, Detach or Stop. Several goroutines may use it at once.
@@ -75,9 +75,9 @@ func Keep(ctx context.Context, hold backend.Hold, o Options) (*Lock, error) {
 	l.limit = o.finishLimit(l.grant.Lease)
 	lease, err := fresh(ctx, hold, o.Outage)
 	if err != nil {
-		limit := withinLease(l.limit, l.grant.Lease)
-		l.undo(func(hurry context.Context) error {
-			return limited(hurry, max(limit, lostLimit), func(ctx context.Context) error { return hold.Release(ctx, nil) })
+		kept := max(keptFor(l.grant.Lease), lostLimit)
+		l.undo(func(ctx context.Context) error {
+			return sendLast(ctx, l.limit, kept, func(ctx context.Context) error { return hold.Release(ctx, nil) })
 		})
 		return nil, &EarlyLossError{err}
 	}
@@ -97,10 +97,10 @@ func fresh(ctx context.Context, hold backend.Hold, outage time.Duration) (backen
 	if !lease.Ends() || lease.Deadline().Sub(boottime.Now()) >= lease.TTL/2 {
 		return lease, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience.Limit(patience.Finishing(outage)))
+	ctx, cancel := retry.WithBudget(ctx, retry.Outlast(patience.Finishing(outage)))
 	defer cancel()
-	return Await(ctx, overtime, func() (renewed backend.Lease, err error) {
-		err = contend.Retry(ctx, func(ctx context.Context) (err error) {
+	return Await(ctx, AbandonAfter, func() (renewed backend.Lease, err error) {
+		err = retry.Do(ctx, retry.Record, func(ctx context.Context) (err error) {
 			renewed, err = hold.Renew(ctx)
 			return err
 		})

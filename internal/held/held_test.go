@@ -103,7 +103,7 @@ func TestReleasesOnceEvenIfCancelled(t *testing.T) {
 }
 
 func TestReleaseEndsEvenIfTheServiceIgnoresItsContext(t *testing.T) {
-	for hurry, want := range map[time.Duration]time.Duration{0: leastLimit + overtime, time.Hour: 20*time.Second + overtime} {
+	for hurry, want := range map[time.Duration]time.Duration{0: leastLimit + AbandonAfter, time.Hour: 20*time.Second + AbandonAfter} {
 		synctest.Test(t, func(t *testing.T) {
 			l := keep(t, &fake{release: func(context.Context) error { <-t.Context().Done(); return nil }})
 			ctx, cancel := context.WithTimeout(t.Context(), hurry)

@@ -9,6 +9,7 @@ import (
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/internal/boottime"
 	"github.com/dlock/dlock/internal/patience"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 const (
@@ -18,8 +19,6 @@ const (
 	// lostLimit is the time to release a lock that was lost. The service has forgotten the lock, or does not answer,
 	// and the lease ends soon.
 	lostLimit = time.Second
-	// overtime is how long a request may ignore the end of its context before it is abandoned.
-	overtime = time.Second
 )
 
 // Release ends the renewals and releases the lock, as backend.Hold does. It always has a time limit. After the end of
@@ -28,7 +27,7 @@ func (l *Lock) Release(ctx context.Context, ran *backend.Result) error {
 	return l.finish(ctx, func(ctx context.Context) error { return l.hold.Release(ctx, ran) })
 }
 
-// FinishLimit returns the longest time that a release may take. The end of the lease can shorten it.
+// FinishLimit returns the budget of a release. The end of the lease can shorten it.
 func (l *Lock) FinishLimit() time.Duration { return l.limit }
 
 // CanDetach reports whether the lock can outlast this process.
@@ -54,35 +53,40 @@ func (l *Lock) finish(ctx context.Context, request func(context.Context) error) 
 	if l.released {
 		return nil
 	}
-	limit := l.limit
-	if lost := l.Stop(); lost != nil && !errors.Is(lost, backend.ErrRevoked) {
-		limit = lostLimit
+	lost := l.Stop()
+	kept := keptFor(l.Lease())
+	if lost != nil && !errors.Is(lost, backend.ErrRevoked) {
+		kept = min(kept, lostLimit)
 	}
-	err := limited(ctx, withinLease(limit, l.Lease()), request)
+	err := sendLast(ctx, l.limit, kept, request)
 	l.released = err == nil
 	return err
 }
 
-// withinLease shortens the time for a release to the time for which the service may keep the lock.
-func withinLease(limit time.Duration, lease backend.Lease) time.Duration {
+// keptFor returns for how long the service may still keep a lock. A later release is pointless.
+func keptFor(lease backend.Lease) time.Duration {
 	if !lease.Ends() {
-		return limit
+		return backend.MaxTTL
 	}
-	return min(limit, lease.Deadline().Sub(boottime.Now())+lease.Extra)
+	return lease.Deadline().Sub(boottime.Now()) + lease.Extra
 }
 
-// limited sends a last request. It cancels the request after limit, or leastLimit after the end of hurry.
-func limited(hurry context.Context, limit time.Duration, request func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(hurry), max(limit, leastLimit))
+// sendLast sends a last request for a lock. It cancels the request when the budget is used up, after kept, or leastLimit
+// after the end of ctx.
+func sendLast(ctx context.Context, budget, kept time.Duration, request func(context.Context) error) error {
+	lasting, stop := context.WithTimeout(context.WithoutCancel(ctx), max(kept, leastLimit))
+	defer stop()
+	lasting, cancel := retry.WithBudget(lasting, budget)
 	defer cancel()
-	defer context.AfterFunc(hurry, func() { time.AfterFunc(leastLimit, cancel) })()
-	_, err := Await(ctx, overtime, func() (struct{}, error) { return struct{}{}, request(ctx) })
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(leastLimit, cancel) })()
+	_, err := Await(lasting, AbandonAfter, func() (struct{}, error) { return struct{}{}, request(lasting) })
 	return err
 }
 
 // Undo releases a hold that was never kept, within the same time limit as Lock.Release.
 func Undo(hold backend.Hold) error {
-	return limited(context.Background(), patience.Limit(patience.Finishing(0)), func(ctx context.Context) error { return hold.Release(ctx, nil) })
+	budget := retry.Outlast(patience.Finishing(0))
+	return sendLast(context.Background(), budget, backend.MaxTTL, func(ctx context.Context) error { return hold.Release(ctx, nil) })
 }
 
 // UndoAll releases locks under which no work was done, all at the same time. It skips nil. A slow release continues in

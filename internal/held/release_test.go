@@ -73,5 +73,5 @@ func TestPanicOfARequestReachesTheCaller(t *testing.T) {
 			t.Errorf("recovered %v", r)
 		}
 	}()
-	_, _ = Await(t.Context(), overtime, func() (int, error) { panic("broken client") })
+	_, _ = Await(t.Context(), AbandonAfter, func() (int, error) { panic("broken client") })
 }

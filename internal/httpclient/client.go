@@ -15,6 +15,7 @@ import (
 
 	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/internal/dial"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 // Options describe the connections to a service.
@@ -90,7 +91,7 @@ func (t *roundTripper) pause(req *http.Request) {
 		return
 	}
 	d := time.Until(until.(time.Time))
-	if end, ok := req.Context().Deadline(); ok {
+	if end, ok := retry.Deadline(req.Context()); ok {
 		d = min(d, time.Until(end)/3*2)
 	}
 	if d > 0 {

@@ -6,6 +6,7 @@ import (
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/internal/held"
 	"github.com/dlock/dlock/internal/locks/schedule"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 // Peek is Load with a single try, for a check that hopes to do without the lock. Waiting out an outage is left to Lock.
@@ -14,9 +15,9 @@ func (a AlarmStore) Peek(ctx context.Context) (schedule.Alarms, error) {
 	if !ok {
 		return schedule.Alarms{}, errNoAlarms
 	}
-	ctx, cancel := context.WithTimeout(ctx, a.service.forToken().first)
+	ctx, cancel := retry.WithTimeout(ctx, a.service.forToken().Timeout)
 	defer cancel()
-	return held.Await(ctx, overtime, func() (schedule.Alarms, error) { return schedule.LoadAlarms(ctx, store, a.name) })
+	return held.Await(ctx, held.AbandonAfter, func() (schedule.Alarms, error) { return schedule.LoadAlarms(ctx, store, a.name) })
 }
 
 // Rewrite stores what Peek has read once more, also with a single try. It needs no lock.
@@ -25,7 +26,7 @@ func (a AlarmStore) Rewrite(ctx context.Context, read schedule.Alarms) error {
 	if !ok {
 		return errNoAlarms
 	}
-	ctx, cancel := context.WithTimeout(ctx, a.service.forToken().first)
+	ctx, cancel := retry.WithTimeout(ctx, a.service.forToken().Timeout)
 	defer cancel()
-	return await(ctx, overtime, func(ctx context.Context) error { return schedule.RewriteAlarms(ctx, store, a.name, read) })
+	return await(ctx, held.AbandonAfter, func(ctx context.Context) error { return schedule.RewriteAlarms(ctx, store, a.name, read) })
 }

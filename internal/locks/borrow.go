@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/internal/held"
 	"github.com/dlock/dlock/internal/locks/keeper"
 	"github.com/dlock/dlock/internal/locks/owner"
 	"github.com/dlock/dlock/internal/patience"
+	"github.com/dlock/dlock/internal/retry"
 	"github.com/dlock/dlock/internal/stepgrace"
 )
 
@@ -44,7 +44,7 @@ func (a *Attempt) borrow(ctx context.Context) ([]Lock, error) {
 	if a.plan.Step.Inner {
 		share = a.shareNested
 	}
-	hold, err := share(ctx, h)
+	hold, err := share(ctx, h, st.Period)
 	if err != nil {
 		return nil, err
 	}
@@ -67,7 +67,7 @@ func (a *Attempt) keepUnowned(ctx context.Context, hold backend.Hold, mode backe
 
 // share lets this process work under a lock of dlock acquire. The error is ErrRunning for other holders, and for a
 // script whose keeper cannot stop this process.
-func (a *Attempt) share(ctx context.Context, h backend.Holder) (backend.Hold, error) {
+func (a *Attempt) share(ctx context.Context, h backend.Holder, seen *backend.PeriodRecord) (backend.Hold, error) {
 	if h.Owner.Kind != backend.Detached {
 		return a.service.joinScript(ctx, a.name(), h)
 	}
@@ -77,7 +77,7 @@ func (a *Attempt) share(ctx context.Context, h backend.Holder) (backend.Hold, er
 	}
 	borrow := func() (backend.Hold, error) { return a.attach(ctx, h.Token, step.TTL) }
 	if steps, ok := a.service.stepsOf(a.name(), h); ok {
-		return beginStep(ctx, steps.New(cmp.Or(step.ID, StepID(os.Getpid())), grace), step, borrow)
+		return beginStep(ctx, steps.New(cmp.Or(step.ID, StepID(os.Getpid())), grace), seen, step, borrow)
 	}
 	return borrow()
 }
@@ -106,7 +106,7 @@ type joinedHold struct{ *outerHold }
 
 // Release reports such a loss, since the command may have answered the signal with exit code 0.
 func (h joinedHold) Release(ctx context.Context, _ *backend.Result) error {
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	ctx, cancel := retry.WithTimeout(ctx, time.Second)
 	defer cancel()
 	switch now, err := h.service.holderOf(ctx, h.name, h.grant.Token); {
 	case now.Revoked:
@@ -165,7 +165,7 @@ func (h *borrowedHold) Renew(ctx context.Context) (backend.Lease, error) {
 // Release renews the lock once more. That shows whether the command had it until its end, and leaves a whole TTL until
 // the next step. If an outage lasts until ctx ends, the last lease remains.
 func (h *borrowedHold) Release(ctx context.Context, _ *backend.Result) error {
-	err := contend.Retry(ctx, func(ctx context.Context) error {
+	err := retry.Do(ctx, retry.Record, func(ctx context.Context) error {
 		_, err := h.Renew(ctx)
 		return err
 	})

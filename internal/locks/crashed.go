@@ -6,6 +6,8 @@ import (
 	"sync"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/patience"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 // Taken names one acquisition of a lock.
@@ -23,7 +25,7 @@ const freeAtOnce = 4
 // The first lock is freed last. It gives the run its name, and its next holder may need the others without waiting.
 func (s *Service) FreeCrashed(ctx context.Context, taken []Taken) []error {
 	p := s.forToken()
-	others, cancel := context.WithTimeout(ctx, p.during+RequestLimit)
+	others, cancel := retry.WithBudget(ctx, patience.Finishing(s.Limits().Outage)+retry.QuerySilence)
 	defer cancel()
 	errs := make([]error, len(taken))
 	var all sync.WaitGroup
@@ -42,8 +44,8 @@ func (s *Service) FreeCrashed(ctx context.Context, taken []Taken) []error {
 	return errs
 }
 
-func (s *Service) free(ctx context.Context, l Taken, p tries) error {
-	err := s.retry(ctx, p, func(ctx context.Context) error {
+func (s *Service) free(ctx context.Context, l Taken, p retry.Policy) error {
+	err := s.query(ctx, p, func(ctx context.Context) error {
 		_, err := s.b.Revoke(ctx, l.Name, l.Token, true)
 		return err
 	})

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/internal/locks/schedule"
+	"github.com/dlock/dlock/internal/patience"
 )
 
 // Selection says which free locks to remove.
@@ -60,7 +61,7 @@ func (s *Service) Forget(ctx context.Context, name string, sel Selection) (remov
 	if !ok {
 		return false, fmt.Errorf("%w: this lock service cannot remove locks", backend.ErrUnsupported)
 	}
-	return fetch(ctx, s, s.forReading(name), func(ctx context.Context) (bool, error) {
+	return fetch(ctx, s, s.outlasting(patience.Reading), func(ctx context.Context) (bool, error) {
 		st, err := s.inspectOne(ctx, name)
 		if err != nil {
 			return false, err

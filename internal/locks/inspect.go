@@ -8,27 +8,26 @@ import (
 	"github.com/dlock/dlock/internal/held"
 	"github.com/dlock/dlock/internal/locks/acquire"
 	"github.com/dlock/dlock/internal/patience"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 // Inspect is Backend.Inspect, but outlasts a brief outage.
 func (s *Service) Inspect(ctx context.Context, names ...string) ([]backend.Status, error) {
-	return s.inspectWith(ctx, s.forReading(names...), names)
+	return s.inspectWith(ctx, s.forReading(patience.Reading, names...), names)
 }
 
 // InspectPatiently is Inspect, but outlasts the same outage as the jobs.
 func (s *Service) InspectPatiently(ctx context.Context, names ...string) ([]backend.Status, error) {
-	p := s.forReading(names...)
-	p.during = patience.Finishing(s.Limits().Outage)
-	return s.inspectWith(ctx, p, names)
+	return s.inspectWith(ctx, s.forReading(patience.Finishing(s.Limits().Outage), names...), names)
 }
 
-func (s *Service) inspectWith(ctx context.Context, p tries, names []string) ([]backend.Status, error) {
+func (s *Service) inspectWith(ctx context.Context, p retry.Policy, names []string) ([]backend.Status, error) {
 	return fetch(ctx, s, p, func(ctx context.Context) ([]backend.Status, error) { return s.InspectOnce(ctx, names...) })
 }
 
 // InspectOnce is Inspect with a single try, for a caller that asks again or can do without the answer.
 func (s *Service) InspectOnce(ctx context.Context, names ...string) ([]backend.Status, error) {
-	ctx, cancel := context.WithTimeout(ctx, RequestLimit)
+	ctx, cancel := retry.WithTimeout(ctx, retry.QuerySilence)
 	defer cancel()
 	list, err := s.inspect(ctx, names...)
 	s.nameMembers(ctx, list, len(names) == 0)
@@ -36,12 +35,12 @@ func (s *Service) InspectOnce(ctx context.Context, names ...string) ([]backend.S
 }
 
 func (s *Service) inspect(ctx context.Context, names ...string) ([]backend.Status, error) {
-	return held.Await(ctx, overtime, func() ([]backend.Status, error) { return s.b.Inspect(ctx, names...) })
+	return held.Await(ctx, held.AbandonAfter, func() ([]backend.Status, error) { return s.b.Inspect(ctx, names...) })
 }
 
 // Holders returns the holders of a lock for a message, after a single short try.
 func (s *Service) Holders(ctx context.Context, name string) ([]backend.Holder, error) {
-	ctx, cancel := context.WithTimeout(ctx, acquire.AnswerLimit)
+	ctx, cancel := retry.WithTimeout(ctx, retry.LongTimeout)
 	defer cancel()
 	st, err := acquire.Inspect(ctx, s.b, name)
 	return st.Holders, err
@@ -52,7 +51,7 @@ func (s *Service) Status(ctx context.Context, name string) (backend.Status, erro
 	return s.statusWith(ctx, s.forToken(), name)
 }
 
-func (s *Service) statusWith(ctx context.Context, p tries, name string) (backend.Status, error) {
+func (s *Service) statusWith(ctx context.Context, p retry.Policy, name string) (backend.Status, error) {
 	return fetch(ctx, s, p, func(ctx context.Context) (backend.Status, error) { return s.inspectOne(ctx, name) })
 }
 

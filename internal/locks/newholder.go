@@ -16,6 +16,8 @@ const (
 	newHolder = 15 * time.Second
 	// newHolderWait is how long a start gives such a holder.
 	newHolderWait = 4 * time.Second
+	// requestsToFinish is how many answers that holder may need besides, which matters on a slow service.
+	requestsToFinish = 4
 	// shortestQueueWait lets a holder that gives up at the very end of that time release its lock.
 	shortestQueueWait = time.Second
 )
@@ -42,10 +44,11 @@ func (a *Attempt) awaitNewHolder(ctx context.Context, refusal error) ([]Lock, er
 	if busy == nil || (len(busy.Holders) > 0 && !slices.ContainsFunc(busy.Holders, worthWaiting)) {
 		return nil, refusal
 	}
-	if queues && a.jobs[0].HasRun(ctx) {
+	asked := time.Now()
+	if a.jobs[0].HasRun(ctx) {
 		return nil, refusal
 	}
-	wait := newHolderWait
+	wait := newHolderWait + requestsToFinish*time.Since(asked)
 	if a.plan.avoidsQueue() && a.mayHaveLostToRival(refusal) {
 		began := time.Now()
 		if a.jobs[0].WatchWinner(ctx, wait) {

@@ -14,6 +14,7 @@ import (
 	"github.com/dlock/dlock/internal/locks/acquire"
 	"github.com/dlock/dlock/internal/locks/owner"
 	"github.com/dlock/dlock/internal/locks/schedule"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 // memberPoll is how often a run without a member looks at the pool.
@@ -152,7 +153,7 @@ func (a *Attempt) acquireMember(ctx context.Context, req backend.Request, progre
 
 // statesOf returns the state of each lock that can be read now.
 func (a *Attempt) statesOf(ctx context.Context, names []string) map[string]backend.Status {
-	ctx, cancel := context.WithTimeout(ctx, acquire.AnswerLimit)
+	ctx, cancel := retry.WithTimeout(ctx, retry.LongTimeout)
 	defer cancel()
 	list, _ := a.service.inspect(glance.With(ctx), names...)
 	states := map[string]backend.Status{}

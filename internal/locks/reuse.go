@@ -16,6 +16,7 @@ import (
 	"github.com/dlock/dlock/internal/locks/keeper"
 	"github.com/dlock/dlock/internal/locks/owner"
 	"github.com/dlock/dlock/internal/proc"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 // ErrNotInJob means that a process does not run under the dlock run that holds a lock.
@@ -54,7 +55,7 @@ func (a *Attempt) JoinOuter(ctx context.Context, script proc.Process, subshells 
 	if err := a.storeToken(ctx, backend.Holder{Token: grant.Token, Mode: h.Mode}); err != nil {
 		return backend.Grant{}, nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, acquire.AnswerLimit)
+	ctx, cancel := retry.WithTimeout(ctx, retry.LongTimeout)
 	defer cancel()
 	for _, p := range joiners(h, script, subshells) {
 		err = cmp.Or(err, keeper.Join(ctx, h.Token, p.PID))
@@ -94,7 +95,7 @@ func (a *Attempt) outer(ctx context.Context) (backend.Hold, backend.Holder, erro
 	if !h.Mode.Covers(req.Mode) {
 		return nil, h, &acquire.ParentError{Holder: h}
 	}
-	hold, err := a.shareNested(ctx, h)
+	hold, err := a.shareNested(ctx, h, st.Period)
 	if errors.Is(err, backend.ErrRunning) || errors.Is(err, backend.ErrLost) {
 		return nil, h, nil
 	}
@@ -103,8 +104,8 @@ func (a *Attempt) outer(ctx context.Context) (backend.Hold, backend.Holder, erro
 
 // shareNested is like share, but also accepts a dlock run, or the keeper of an earlier release. These stop only their
 // descendants, so the error stays ErrRunning for other processes.
-func (a *Attempt) shareNested(ctx context.Context, h backend.Holder) (backend.Hold, error) {
-	hold, err := a.share(ctx, h)
+func (a *Attempt) shareNested(ctx context.Context, h backend.Holder, seen *backend.PeriodRecord) (backend.Hold, error) {
+	hold, err := a.share(ctx, h, seen)
 	if !errors.Is(err, backend.ErrRunning) {
 		return hold, err
 	}

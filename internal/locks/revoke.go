@@ -11,6 +11,7 @@ import (
 	"github.com/dlock/dlock/internal/backoff"
 	"github.com/dlock/dlock/internal/locks/acquire"
 	"github.com/dlock/dlock/internal/locks/owner"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 // Revocation says how to take a lock away.
@@ -64,7 +65,7 @@ func (s *Service) AwaitRelease(ctx context.Context, name, token string, limit ti
 	pauses := backoff.New(20*time.Millisecond, 500*time.Millisecond)
 	end := time.Now().Add(limit)
 	for {
-		brief, cancel := context.WithTimeout(ctx, min(acquire.AnswerLimit, max(time.Until(end), time.Second)))
+		brief, cancel := retry.WithTimeout(ctx, min(retry.LongTimeout, max(time.Until(end), time.Second)))
 		h, err := s.holderOf(brief, name, token)
 		cancel()
 		switch over := !time.Now().Before(end); {

@@ -43,7 +43,7 @@ func TestRequestsOutlastABriefOutage(t *testing.T) {
 			return err
 		}},
 	} {
-		for _, outage := range []time.Duration{c.outlasts, c.outlasts + 2*lastPause} {
+		for _, outage := range []time.Duration{c.outlasts, c.outlasts + 2*time.Second} {
 			virtualtime.Test(t, func(t *testing.T) {
 				s, link := connect(new(memorytest.Server))
 				token, told := acquireToken(t, s, backend.Exclusive), 0
@@ -62,7 +62,7 @@ func TestRequestsOutlastABriefOutage(t *testing.T) {
 func TestSlowService(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		s, _ := connect(new(memorytest.Server))
-		err := s.retry(t.Context(), s.forToken(), func(ctx context.Context) error {
+		err := s.query(t.Context(), s.forToken(), func(ctx context.Context) error {
 			select {
 			case <-time.After(18 * time.Second):
 				return nil

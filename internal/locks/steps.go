@@ -13,9 +13,11 @@ import (
 	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/internal/boottime"
 	"github.com/dlock/dlock/internal/cleanup"
+	"github.com/dlock/dlock/internal/held"
 	"github.com/dlock/dlock/internal/locks/schedule"
 	"github.com/dlock/dlock/internal/patience"
 	"github.com/dlock/dlock/internal/proc"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 // stepCheck is the longest time between two renewals of a step. The TTL of dlock acquire is often long, and dlock release
@@ -57,9 +59,9 @@ type stepHold struct {
 
 // beginStep stores the step, and then calls borrow. In this order, either a release sees the step, or the step sees that
 // the lock is gone. If the service grants the lock but keeps refusing the record, the step runs after a warning.
-func beginStep(ctx context.Context, step *schedule.Step, say Step, borrow func() (backend.Hold, error)) (backend.Hold, error) {
+func beginStep(ctx context.Context, step *schedule.Step, seen *backend.PeriodRecord, say Step, borrow func() (backend.Hold, error)) (backend.Hold, error) {
 	for again := true; ; again = false {
-		unlisted := await(ctx, overtime, step.Begin)
+		unlisted := await(ctx, held.AbandonAfter, func(ctx context.Context) error { return step.Begin(ctx, seen) })
 		if errors.Is(unlisted, backend.ErrRevoked) {
 			return nil, unlisted
 		}
@@ -81,7 +83,7 @@ func beginStep(ctx context.Context, step *schedule.Step, say Step, borrow func()
 // endStep removes a step that has not started. If that fails, a release only takes longer.
 func endStep(ctx context.Context, step *schedule.Step) {
 	scope := cleanup.From(ctx)
-	scope.Run(ctx, patience.Limit(scope.Outage), func(ctx context.Context) bool { return await(ctx, 0, step.End) == nil })
+	scope.Run(ctx, retry.Outlast(scope.Outage), func(ctx context.Context) bool { return await(ctx, 0, step.End) == nil })
 }
 
 // Renew extends the lease, unless the steps were asked to stop.
@@ -100,9 +102,6 @@ func (h stepHold) Renew(ctx context.Context) (backend.Lease, error) {
 func (h stepHold) Release(ctx context.Context, ran *backend.Result) error {
 	lost := h.Hold.Release(ctx, ran)
 	err := h.step.End(ctx)
-	for backend.Retryable(err) && contend.Sleep(ctx, firstPause) == nil {
-		err = h.step.End(ctx)
-	}
 	unreachable := backend.Retryable(err) || (err != nil && ctx.Err() != nil)
 	if unreachable && h.stillListed != nil {
 		h.stillListed(err)
@@ -142,36 +141,40 @@ func (s *Service) afterSteps(ctx context.Context, st backend.Status, h backend.H
 	if err := e.free(lasting); err != nil && !(running && errors.Is(err, backend.ErrLost)) { // it may expire during the wait
 		return err
 	}
-	_ = s.tryOnce(lasting, steps.Clear) // the entries concern no later holder
+	clearing, cancel := retry.WithBudget(lasting, stepCheck)
+	defer cancel()
+	_ = await(clearing, held.AbandonAfter, steps.Clear) // the entries concern no later holder
 	return nil
 }
 
 // stopSteps stores the request to stop, and reports whether a step runs. If seen has no step, a record that cannot be
 // written does not keep the lock.
 func (s *Service) stopSteps(ctx context.Context, steps schedule.Steps, stop schedule.Stop, seen *backend.PeriodRecord) (bool, error) {
-	request := func(ctx context.Context) (bool, error) { return steps.Stop(ctx, stop) }
-	if _, running := steps.Running(seen, stop.Spared); running {
-		return fetch(ctx, s, s.forToken(), request)
+	_, stepSeen := steps.Running(seen, stop.Spared)
+	budget := schedule.StepBudget
+	if stepSeen {
+		budget = retry.Outlast(patience.Finishing(s.Limits().Outage))
 	}
-	running, err := fetch(ctx, s, tries{first: RequestLimit}, request)
+	ctx, cancel := retry.WithTimeout(ctx, max(budget, retry.QuerySilence))
+	defer cancel()
+	running, err := held.Await(ctx, held.AbandonAfter, func() (bool, error) { return steps.Stop(ctx, stop, seen, budget) })
+	if stepSeen {
+		return running, err
+	}
 	if !backend.Retryable(err) {
 		return running, nil
 	}
 	return true, nil // a step may have begun during the outage. The wait looks again
 }
 
-// tryOnce sends a request on which nothing depends.
-func (s *Service) tryOnce(ctx context.Context, request func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(ctx, stepCheck)
-	defer cancel()
-	return await(ctx, overtime, request)
-}
-
 // awaitSteps waits until the steps of h have ended, or should have.
 func (s *Service) awaitSteps(ctx context.Context, name string, h backend.Holder, steps schedule.Steps, spared []uint32, say StepProgress) error {
 	const pause = 200 * time.Millisecond
+	const requestsToStop = 8 // two renewals with their reads, the last renewal, and the step's end
 	for began, first := time.Now(), true; ; first = false {
+		asked := time.Now()
 		st, err := s.Status(context.WithoutCancel(ctx), name)
+		answerTime := time.Since(asked)
 		if err == nil {
 			_, err = holderIn(st, h.Token)
 		}
@@ -185,7 +188,7 @@ func (s *Service) awaitSteps(ctx context.Context, name string, h backend.Holder,
 		limit := 3*stepCheck + grace // the pause between two renewals, a slow renewal, and the one at the end
 		if first {
 			say.Stopping(limit)
-		} else if time.Since(began) >= limit {
+		} else if time.Since(began) >= limit+requestsToStop*answerTime {
 			say.Silent()
 			return nil
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/dlock/dlock/internal/locks/acquire"
 	"github.com/dlock/dlock/internal/locks/schedule"
 	"github.com/dlock/dlock/internal/patience"
+	"github.com/dlock/dlock/internal/retry"
 	"github.com/dlock/dlock/renew"
 )
 
@@ -68,8 +69,8 @@ func (s *Service) Ask(p Plan) (*Attempt, error) {
 
 func (a *Attempt) name() string { return a.plan.Requests[0].Name }
 
-// looking returns the tries of a request that comes before or in place of the request for the lock.
-func (a *Attempt) looking() tries {
+// looking returns the policy of a request that comes before or in place of the request for the lock.
+func (a *Attempt) looking() retry.Policy {
 	return a.service.outlasting(patience.Looking(a.plan.Requests[0], a.plan.Waiting.Wait))
 }
 

@@ -10,9 +10,10 @@ import (
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/internal/locks/acquire"
 	"github.com/dlock/dlock/internal/locks/keeper"
+	"github.com/dlock/dlock/internal/retry"
 )
 
-// ErrInStep means that a step tries to release the lock under which it runs.
+// ErrInStep means that a step retry.Policy to release the lock under which it runs.
 var ErrInStep = errors.New("still in use by the dlock run --token that has started this process")
 
 // Renew extends the lock of dlock acquire with this token. A positive ttl replaces its TTL. The errors are those of
@@ -32,7 +33,7 @@ func (s *Service) Renew(ctx context.Context, name, token string, ttl time.Durati
 
 // statusFor returns the state of a lock, or ErrLost for the token of a run that has left its lock to --min-hold. A user
 // who may not read the state may still use a token.
-func (s *Service) statusFor(ctx context.Context, p tries, name, token string) (backend.Status, error) {
+func (s *Service) statusFor(ctx context.Context, p retry.Policy, name, token string) (backend.Status, error) {
 	st, err := s.statusWith(ctx, p, name)
 	switch {
 	case backend.Retryable(err):
@@ -67,7 +68,7 @@ func (s *Service) Release(ctx context.Context, name, token string, say StepProgr
 // releaseToken frees a lock at once. ErrLost after a release with an unknown outcome means that this release has freed it.
 func (s *Service) releaseToken(ctx context.Context, name, token string) error {
 	var maybeReleased atomic.Bool
-	err := s.retry(ctx, s.forToken(), func(ctx context.Context) error {
+	err := s.query(ctx, s.forToken(), func(ctx context.Context) error {
 		hold, err := s.b.Attach(ctx, name, token, 0)
 		if err != nil {
 			return err
@@ -85,7 +86,7 @@ func (s *Service) releaseToken(ctx context.Context, name, token string) error {
 
 // releaseScript asks the keeper of dlock acquire --pid to release its lock.
 func releaseScript(ctx context.Context, h backend.Holder) error {
-	ctx, cancel := context.WithTimeout(ctx, RequestLimit)
+	ctx, cancel := context.WithTimeout(ctx, retry.QuerySilence)
 	defer cancel()
 	return keeperError(h, keeper.Release(ctx, h.Token))
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/contend"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 const (
@@ -24,8 +25,6 @@ const (
 	// AfterSignal is the time for recording and releasing together, once dlock was asked to end. A host that shuts down
 	// waits for dlock, and may have lost its network already.
 	AfterSignal = 10 * time.Second
-	// firstAnswer is how long the only try of a plain --no-wait may take.
-	firstAnswer = 3 * time.Second
 )
 
 // Starting is for the request that takes a lock. It applies however short the wait is. gap is the shortest time between two
@@ -40,7 +39,7 @@ func PastWait(req backend.Request, login, left time.Duration) time.Duration {
 	if req.Outage > 0 {
 		return login + contend.Overtime(req)
 	}
-	if first := login + max(firstAnswer, req.Connect); left < first {
+	if first := login + max(retry.LockTimeout, req.Connect); left < first {
 		return first
 	}
 	return 0
@@ -67,6 +66,3 @@ func FinishingJob(configured time.Duration, lease backend.Lease, grace time.Dura
 	}
 	return max(Finishing(configured), min(lease.Paced(configured).Survives(grace), longestUnasked))
 }
-
-// Limit returns the time limit for a request with all its tries. It leaves room for one try after the outage.
-func Limit(outage time.Duration) time.Duration { return contend.Outlast(outage) }

@@ -24,20 +24,33 @@ func WithBudget(ctx context.Context, d time.Duration) (context.Context, context.
 	return t, t.stop
 }
 
-// Deadline is like ctx.Deadline, but also knows when the innermost timeout or budget ends unless an answer arrives first.
+// AfterSilence is like WithTimeout, but calls f instead of ending the context. After stop, f is no longer called.
+func AfterSilence(ctx context.Context, d time.Duration, f func()) (_ context.Context, stop func()) {
+	t := newTimer(ctx, d, observer)
+	context.AfterFunc(t, func() {
+		if t.hasExpired() {
+			f()
+		}
+	})
+	return context.WithValue(ctx, timerKey{}, t), t.stop
+}
+
+// Deadline is like ctx.Deadline, but also knows when the timeouts and budgets end unless an answer arrives first.
 // These can't report it themselves, because the deadline of a context must not change.
 func Deadline(ctx context.Context) (time.Time, bool) {
 	deadline, limited := ctx.Deadline()
-	t := timerOf(ctx)
-	if t == nil || t.Err() != nil { // context.WithoutCancel may stand in between
-		return deadline, limited
+	for t := timerOf(ctx); t != nil; t = t.outer {
+		if t.kind == observer || t.Err() != nil { // context.WithoutCancel may stand in between
+			continue
+		}
+		t.mu.Lock()
+		end := t.expiry()
+		t.mu.Unlock()
+		if !limited || end.Before(deadline) {
+			deadline, limited = end, true
+		}
 	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if end := t.expiry(); !limited || end.Before(deadline) {
-		return end, true
-	}
-	return deadline, true
+	return deadline, limited
 }
 
 // Allow gives the next answer under ctx at least d, for a step that is known to take long.
@@ -55,8 +68,9 @@ func Aside(ctx context.Context) context.Context {
 type timerKind int
 
 const (
-	timeout timerKind = iota // an answer restarts it
-	budget                   // an answer gives back the time that it took
+	timeout  timerKind = iota // an answer restarts it
+	budget                    // an answer gives back the time that it took
+	observer                  // like timeout, but it ends no request
 )
 
 // timer is a context whose end moves with the answers of the server.
@@ -189,10 +203,10 @@ func (t *timer) answer(sent time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	now := time.Now()
-	if t.kind == timeout {
-		t.extension = now.Sub(t.began)
-	} else {
+	if t.kind == budget {
 		t.extension += now.Sub(later(sent, t.lastAnswer))
+	} else {
+		t.extension = now.Sub(t.began)
 	}
 	t.lastAnswer = now
 }

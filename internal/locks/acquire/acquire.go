@@ -17,12 +17,8 @@ import (
 	"github.com/dlock/dlock/internal/locks/schedule"
 )
 
-const (
-	// AnswerLimit is how long to wait for the first answer of a service, where nothing else limits it.
-	AnswerLimit = 5 * time.Second
-	// overtime is how long a service may need to finish its first try and to leave the queue, after the end of a wait.
-	overtime = 3 * time.Second
-)
+// leaveTime is how long a service may need to finish its first try and to leave the queue, after the end of a wait.
+const leaveTime = 3 * time.Second
 
 // Options say how long to wait, and where to report progress. All may be zero.
 type Options struct {

@@ -38,16 +38,16 @@ func TestOutage(t *testing.T) {
 		o := &outage{say: func(last error) { said = append(said, last) }}
 		readOnly, loading := errors.New("read-only"), errors.New("loading")
 		o.failed(readOnly)
-		time.Sleep(outageLimit / 2)
+		time.Sleep(outageDelay / 2)
 		o.end() // a short outage is not worth a line
-		time.Sleep(outageLimit)
+		time.Sleep(outageDelay)
 		o.failed(readOnly)
-		time.Sleep(outageLimit / 2)
+		time.Sleep(outageDelay / 2)
 		o.failed(loading)
-		time.Sleep(2 * outageLimit)
+		time.Sleep(2 * outageDelay)
 		o.failed(loading)
 		o.end()
-		time.Sleep(outageLimit)
+		time.Sleep(outageDelay)
 		synctest.Wait()
 		if len(said) != 1 || !errors.Is(said[0], loading) {
 			t.Errorf("said %v", said)

@@ -12,6 +12,7 @@ import (
 	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/internal/locks/schedule"
 	"github.com/dlock/dlock/internal/patience"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 // lookPause is the time between two looks of a waiter with --replace or --supersede.
@@ -93,7 +94,7 @@ func (o *order) check(ctx context.Context) error {
 }
 
 func (o *order) checkBriefly(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, AnswerLimit)
+	ctx, cancel := retry.WithTimeout(ctx, retry.LongTimeout)
 	defer cancel()
 	return o.check(ctx)
 }
@@ -134,7 +135,7 @@ func (o *order) revoke(ctx context.Context, h *backend.Holder) error {
 	if h.Owner.Kind != backend.Run || h.Token == "" || h.Revoked || h.Owner.MinHold {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(AsRevoker(ctx, o.req.Owner), AnswerLimit)
+	ctx, cancel := retry.WithTimeout(AsRevoker(ctx, o.req.Owner), retry.LongTimeout)
 	defer cancel()
 	if err := o.check(ctx); err != nil {
 		return err
@@ -222,9 +223,9 @@ func (o *order) confirm(ctx context.Context, first *firstWait) (err error) {
 	} else if o.unused.Load() {
 		o.turn.Precede() // a run that has taken a turn since may have revoked this holder
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience.Limit(patience.Looking(o.req, 0))) // the renewals go on meanwhile
+	ctx, cancel := retry.WithBudget(ctx, retry.Outlast(patience.Looking(o.req, 0))) // the renewals go on meanwhile
 	defer cancel()
-	if err := contend.Retry(ctx, o.check); err != nil {
+	if err := retry.Do(ctx, retry.Record, o.check); err != nil {
 		return err
 	}
 	if o.turn.Overtook() {

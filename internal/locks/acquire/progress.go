@@ -1,6 +1,7 @@
 package acquire
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/internal/backoff"
 	"github.com/dlock/dlock/internal/held"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 // longestSilence is the longest time between two reports of a wait.
@@ -67,8 +69,8 @@ func (p Progress) report(ctx context.Context, look func(context.Context) (backen
 	}
 }
 
-// outageLimit is how long the lock service may fail before a waiting user reads why.
-const outageLimit = AnswerLimit
+// outageDelay is how long the lock service may fail before a waiting user reads why.
+const outageDelay = 5 * time.Second
 
 // outage tells a waiting user that the lock service does not work, and what it answered last.
 type outage struct {
@@ -77,6 +79,19 @@ type outage struct {
 	mu    sync.Mutex
 	timer *time.Timer // runs while the service does not work; nil otherwise
 	last  error       // nil if the service has not answered at all
+	asked time.Time   // of the first request, until the service has worked
+}
+
+// watchSilence returns the context for the first request. Unlike a slow answer, no answer at all is reported.
+func (o *outage) watchSilence(ctx context.Context) (_ context.Context, stop func()) {
+	o.asked = time.Now()
+	return retry.AfterSilence(ctx, outageDelay, func() {
+		o.mu.Lock()
+		defer o.mu.Unlock()
+		if !o.asked.IsZero() {
+			o.begin()
+		}
+	})
 }
 
 // failed notes an error of the service.
@@ -84,8 +99,14 @@ func (o *outage) failed(err error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.last = err
+	o.begin()
+}
+
+// begin schedules the report. The caller holds o.mu.
+func (o *outage) begin() {
 	if o.timer == nil {
-		o.timer = time.AfterFunc(outageLimit, o.tell)
+		since := cmp.Or(o.asked, time.Now())
+		o.timer = time.AfterFunc(outageDelay-time.Since(since), o.tell)
 	}
 }
 
@@ -102,6 +123,7 @@ func (o *outage) note(err error) {
 func (o *outage) end() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
+	o.asked = time.Time{}
 	if o.timer != nil {
 		o.timer.Stop()
 		o.timer = nil

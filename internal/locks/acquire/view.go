@@ -11,11 +11,12 @@ import (
 	"github.com/dlock/dlock/internal/glance"
 	"github.com/dlock/dlock/internal/held"
 	"github.com/dlock/dlock/internal/locks/owner"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 // Inspect returns the state of one lock. It ends with ctx, even if the service does not.
 func Inspect(ctx context.Context, b backend.Backend, name string) (backend.Status, error) {
-	list, err := held.Await(ctx, time.Second, func() ([]backend.Status, error) { return b.Inspect(ctx, name) })
+	list, err := held.Await(ctx, held.AbandonAfter, func() ([]backend.Status, error) { return b.Inspect(ctx, name) })
 	if err != nil || len(list) != 1 {
 		return backend.Status{}, err
 	}
@@ -43,7 +44,7 @@ type looker func(context.Context) (view, error)
 
 func newLooker(b backend.Backend, req backend.Request) looker {
 	return func(ctx context.Context) (view, error) {
-		ctx, cancel := context.WithTimeout(ctx, AnswerLimit)
+		ctx, cancel := retry.WithTimeout(ctx, retry.LongTimeout)
 		defer cancel()
 		s, err := Inspect(glance.With(ctx), b, req.Name)
 		return viewOf(s, req), err

@@ -13,6 +13,7 @@ import (
 	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/internal/cleanup"
 	"github.com/dlock/dlock/internal/held"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 // waiter acquires one lock.
@@ -68,7 +69,9 @@ func (w *waiter) acquire(ctx context.Context, req backend.Request) (backend.Hold
 	defer leave(nil)
 	outage := &outage{say: w.say.Outage}
 	if (!req.NoWait || req.Outage > 0) && !w.b.Limits().NoDeadline { // a plain --no-wait ends by then, and a kernel always answers
-		outage.failed(nil)
+		var stop func()
+		ctx, stop = outage.watchSilence(ctx)
+		defer stop()
 	}
 	defer outage.end()
 	req.Failed = outage.note
@@ -83,14 +86,15 @@ func (w *waiter) acquire(ctx context.Context, req backend.Request) (backend.Hold
 		return nil
 	}
 	if req.NoWait {
-		timer := time.AfterFunc(AnswerLimit+w.b.Limits().Login+contend.Overtime(req), func() { leave(backend.ErrNoAnswer) })
-		defer timer.Stop()
+		var stop func()
+		ctx, stop = retry.AfterSilence(ctx, retry.LongTimeout+w.b.Limits().Login+contend.Overtime(req), func() { leave(backend.ErrNoAnswer) })
+		defer stop()
 	} else if w.o.Wait > 0 {
 		var stop context.CancelFunc
 		ctx, stop = w.limitWait(ctx, &req)
 		defer stop()
 	}
-	return held.Await(ctx, overtime, func() (backend.Hold, error) {
+	return held.Await(ctx, leaveTime, func() (backend.Hold, error) {
 		if w.order.applies() {
 			if err := w.order.enter(ctx, req, w.admitOrdered); err != nil {
 				return nil, err

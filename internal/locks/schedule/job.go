@@ -12,6 +12,7 @@ import (
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/internal/boottime"
 	"github.com/dlock/dlock/internal/patience"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 // Options say when a job runs. With the zero value, it always does.
@@ -49,7 +50,7 @@ func Ask(b backend.Backend, req backend.Request, command []string, o Options) (*
 	began := boottime.Now()
 	return &Job{
 		store: store, inspect: b.Inspect, name: req.Name, request: o.request(req, command, time.Now()),
-		limit:  patience.Limit(patience.Finishing(req.Outage)),
+		limit:  retry.Outlast(patience.Finishing(req.Outage)),
 		outage: req.Outage,
 		waited: func() time.Duration { return boottime.Now().Sub(began) },
 	}, nil
@@ -76,8 +77,8 @@ func fingerprint(command []string) uint16 {
 
 func shortHost(host string) string { return fmt.Sprintf("%.64s", host) }
 
-// minorLimit is the time for a change that this run does not depend on, with all tries.
-const minorLimit = 2 * time.Second
+// minorBudget is for a change that this run does not depend on.
+const minorBudget = retry.ShortTimeout
 
 // Claim records that the job starts now. If its period is used up, Claim returns the run that did so, and the job must
 // not start. Last is Grant.Last.
@@ -128,7 +129,7 @@ func (j *Job) preserve(ctx context.Context, last *backend.LastRun) {
 	if last == nil || last.Tracked {
 		return
 	}
-	_ = j.update(ctx, minorLimit, func(rec *record, r request) error {
+	_ = j.update(ctx, minorBudget, func(rec *record, r request) error {
 		rec.Starts = withUntracked(rec.Starts, last, r)
 		return nil
 	})

@@ -54,7 +54,7 @@ func (j *Job) Refuse(ctx context.Context, holders []backend.Holder) (refusal Ref
 
 // HasRun reports whether the job's period has its run. It only reads, and leaves errors to Refuse.
 func (j *Job) HasRun(ctx context.Context) (found bool) {
-	_ = j.update(ctx, minorLimit, func(rec *record, r request) error {
+	_ = j.update(ctx, minorBudget, func(rec *record, r request) error {
 		found = r.hasRun(rec.Starts)
 		return nil
 	})
@@ -110,8 +110,6 @@ func (j *Job) runningStart(ctx context.Context, rec record, r request, holders [
 	if s.Result != nil {
 		return nil, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, j.limit)
-	defer cancel()
 	locks, err := j.inspect(ctx, j.name)
 	if err != nil {
 		return nil, err

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 // Step is one of the Steps. Several goroutines may use it at once.
@@ -28,17 +29,17 @@ func (s Steps) New(id uint32, grace time.Duration) *Step {
 	return &Step{steps: s, entry: step{Holder: s.holder, ID: id, Grace: grace}}
 }
 
-// Begin stores the step. After Stop, the error is a backend.ErrRevoked.
-func (s *Step) Begin(ctx context.Context) error {
+// Begin stores the step. seen is a record that the caller has just read, or nil. After Stop, the error is a backend.ErrRevoked.
+func (s *Step) Begin(ctx context.Context, seen *backend.PeriodRecord) error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
-	return s.store(ctx)
+	return s.store(ctx, seen)
 }
 
-func (s *Step) store(ctx context.Context) error {
-	err := s.storeAmong(ctx, mostSteps)
+func (s *Step) store(ctx context.Context, seen *backend.PeriodRecord) error {
+	err := s.storeAmong(ctx, seen, mostSteps)
 	if errors.Is(err, backend.ErrInvalid) { // the starts need the room
-		err = s.storeAmong(ctx, 0)
+		err = s.storeAmong(ctx, nil, 0)
 	}
 	if err != nil {
 		s.counted.Store(0)
@@ -46,8 +47,8 @@ func (s *Step) store(ctx context.Context) error {
 	return err
 }
 
-func (s *Step) storeAmong(ctx context.Context, most int) error {
-	return s.steps.update(ctx, func(rec *record) error {
+func (s *Step) storeAmong(ctx context.Context, seen *backend.PeriodRecord, most int) error {
+	return s.steps.update(ctx, seen, StepBudget, func(rec *record) error {
 		if err := s.stopped(*rec); err != nil {
 			return err
 		}
@@ -77,17 +78,17 @@ func (s *Step) Check(ctx context.Context) error {
 	if s.ended {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, time.Second) // the renewal waits for this
+	ctx, cancel := retry.WithBudget(ctx, time.Second) // the renewal waits for this
 	defer cancel()
-	return s.store(ctx)
+	return s.store(ctx, nil)
 }
 
-// End removes the step, whose command has ended.
+// End removes the step, whose command has ended. It keeps trying until ctx ends.
 func (s *Step) End(ctx context.Context) error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
 	s.ended = true
-	return s.steps.update(ctx, func(rec *record) error {
+	return s.steps.update(ctx, nil, backend.MaxTTL, func(rec *record) error {
 		rec.Steps = slices.DeleteFunc(rec.Steps, func(e step) bool { return e == s.entry })
 		if s.isCounted(*rec) {
 			rec.Unlisted = rec.Unlisted.without(s.entry.ID)

@@ -1,6 +1,7 @@
 package schedule
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,12 +11,15 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/contend"
+	"github.com/dlock/dlock/internal/retry"
 	"github.com/dlock/dlock/internal/stored"
 )
 
 const (
-	mostSteps = 16              // in the list. 0.3.0 drops all further entries
-	stepLimit = 5 * time.Second // for a change, unless other steps are in its way
+	mostSteps = 16 // in the list. 0.3.0 drops all further entries
+
+	// StepBudget is for a change of the list that dlock can do without.
+	StepBudget = retry.LongTimeout
 )
 
 // step is a running dlock run --token. With RevokedBy, it is the request that the steps of the holder stop, except the
@@ -64,13 +68,13 @@ type Stop struct {
 	Spared   []uint32 // the IDs of the steps that have started the caller
 }
 
-// Stop stores the request, and reports whether it concerns a running step.
-func (s Steps) Stop(ctx context.Context, stop Stop) (running bool, err error) {
+// Stop stores the request, and reports whether it concerns a running step. seen is a record that the caller has just read, or nil.
+func (s Steps) Stop(ctx context.Context, stop Stop, seen *backend.PeriodRecord, budget time.Duration) (running bool, err error) {
 	ids := stop.Spared
 	if len(ids) == 0 {
 		ids = []uint32{0}
 	}
-	err = s.update(ctx, func(rec *record) error {
+	err = s.update(ctx, seen, budget, func(rec *record) error {
 		s.makeRoom(ctx, rec)
 		for _, id := range ids {
 			rec.list(step{Holder: s.holder, ID: id, RevokedBy: shortHost(stop.By), Released: stop.Released})
@@ -83,7 +87,7 @@ func (s Steps) Stop(ctx context.Context, stop Stop) (running bool, err error) {
 
 // Clear removes all entries of a holder that has lost its lock, and notes the time as NoteUse does.
 func (s Steps) Clear(ctx context.Context) error {
-	return s.place.update(ctx, stepLimit, func(rec *record, now time.Time) (bool, error) {
+	return s.place.update(ctx, StepBudget, func(rec *record, now time.Time) (bool, error) {
 		rec.Steps = slices.DeleteFunc(rec.Steps, func(e step) bool { return e.Holder == s.holder })
 		rec.Used = millisOf(now)
 		return true, nil
@@ -148,22 +152,29 @@ func (s Steps) makeRoom(ctx context.Context, rec *record) {
 	}
 }
 
-func (s Steps) update(ctx context.Context, edit func(*record) error) error {
+// update stores an edit. It saves a read if it can begin with the record seen. Conflicts don't use up the budget.
+func (s Steps) update(ctx context.Context, seen *backend.PeriodRecord, budget time.Duration, edit func(*record) error) error {
+	c := func(rec *record, _ time.Time) (bool, error) {
+		err := edit(rec)
+		return rec.Version != 0 || len(rec.Steps) > 0, err
+	}
 	return afterConflicts(ctx, func() error {
-		ctx, cancel := context.WithTimeout(ctx, stepLimit)
+		ctx, cancel := retry.WithBudget(ctx, budget)
 		defer cancel()
 		var last error
-		_ = contend.Retry(ctx, func(ctx context.Context) error {
-			last = s.place.updateOnce(ctx, func(rec *record, _ time.Time) (bool, error) {
-				err := edit(rec)
-				return rec.Version != 0 || len(rec.Steps) > 0, err
-			})
+		err := retry.Do(ctx, retry.Release, func(ctx context.Context) error {
+			if seen != nil {
+				last = s.place.replace(ctx, *seen, c)
+				seen = nil
+			} else {
+				last = s.place.updateOnce(ctx, c)
+			}
 			if errors.Is(last, errConflict) {
 				return nil // not an outage
 			}
 			return last
 		})
-		return last
+		return cmp.Or(err, last)
 	})
 }
 

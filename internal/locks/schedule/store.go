@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/contend"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 // place is where the record beside one lock is stored. All requests for a record go through it.
@@ -28,15 +28,24 @@ func (p place) load(ctx context.Context) (old backend.PeriodRecord, r record, er
 	return old, r, err
 }
 
-// update stores a change. It repeats the change after a conflict or an outage, until limit is over.
-func (p place) update(ctx context.Context, limit time.Duration, c change) error {
-	ctx, cancel := context.WithTimeout(ctx, limit)
+// update stores a change. It repeats the change after a conflict or an outage, until the budget is used up.
+func (p place) update(ctx context.Context, budget time.Duration, c change) error {
+	ctx, cancel := retry.WithBudget(ctx, budget)
 	defer cancel()
-	return contend.Retry(ctx, func(ctx context.Context) error { return p.updateOnce(ctx, c) })
+	return retry.Do(ctx, retry.Record, func(ctx context.Context) error { return p.updateOnce(ctx, c) })
 }
 
 func (p place) updateOnce(ctx context.Context, c change) error {
-	old, rec, err := p.load(ctx)
+	old, err := p.store.LoadPeriod(ctx, p.name)
+	if err != nil {
+		return err
+	}
+	return p.replace(ctx, old, c)
+}
+
+// replace stores a change of the record old. The error is errConflict if that is no longer the current one.
+func (p place) replace(ctx context.Context, old backend.PeriodRecord, c change) error {
+	rec, err := decode(old.Text)
 	if err != nil {
 		return err
 	}

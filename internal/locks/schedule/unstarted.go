@@ -3,9 +3,9 @@ package schedule
 import (
 	"context"
 	"slices"
-	"time"
 
 	"github.com/dlock/dlock/internal/patience"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 // Unstarted stores that dlock could not start the command of a periodic job, and exits with this code. The period stays
@@ -14,10 +14,10 @@ func (j *Job) Unstarted(ctx context.Context, exitCode int, nameInDoubt bool) err
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	// A person who has mistyped the command should not wait long for a service that is not there.
-	unanswered := time.AfterFunc(max(patience.Reading, patience.Limit(j.outage)), func() { cancel(context.DeadlineExceeded) })
-	defer unanswered.Stop()
+	ctx, answered := retry.AfterSilence(ctx, max(patience.Reading, retry.Outlast(j.outage)), func() { cancel(context.DeadlineExceeded) })
+	defer answered()
 	return j.update(ctx, j.limit, func(rec *record, r request) error {
-		unanswered.Stop()
+		answered()
 		if nameInDoubt && len(rec.group()) == 0 {
 			return nil
 		}

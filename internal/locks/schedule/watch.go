@@ -7,16 +7,13 @@ import (
 
 	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/internal/held"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 // Most starts of a fleet skip their job, and find that out here without writing. A read can only justify a skip: whenever
 // it fails or leaves a doubt, the start asks for the lock.
 
-const (
-	// glanceLimit is short, because the request for the lock is the one that waits out an outage.
-	glanceLimit = 2 * time.Second
-	watchPause  = settled / 4
-)
+const watchPause = settled / 4
 
 // view is the record as a start has read it. The zero value shows no run.
 type view struct {
@@ -25,9 +22,9 @@ type view struct {
 	run *start // see runOfPeriod
 }
 
-// glance reads the record with one short try.
+// glance reads the record with one short try, because the request for the lock is the one that waits out an outage.
 func (j *Job) glance(ctx context.Context) view {
-	ctx, cancel := context.WithTimeout(ctx, glanceLimit)
+	ctx, cancel := retry.WithTimeout(ctx, retry.ShortTimeout)
 	defer cancel()
 	r := j.request // an abandoned try must not read it while a grant changes it
 	v, _ := held.Await(ctx, 0, func() (view, error) {
@@ -107,7 +104,7 @@ func (j *Job) WatchWinner(ctx context.Context, limit time.Duration) bool {
 
 // isAlive reports whether the run of v holds the lock, or did until a moment ago. The record alone does not show a crash.
 func (j *Job) isAlive(ctx context.Context, v view) bool {
-	ctx, cancel := context.WithTimeout(ctx, glanceLimit)
+	ctx, cancel := retry.WithTimeout(ctx, retry.ShortTimeout)
 	defer cancel()
 	running, err := j.runningStart(ctx, v.rec, v.r, nil)
 	return running != nil || errors.Is(err, errConflict)

@@ -61,8 +61,8 @@ func (s *session) releaseAfter(hurry context.Context, l Lock, ran *backend.Resul
 
 // record stores how a periodic job has ended, or gives the period and the number back if the command did not start.
 func (s *session) record(hurry context.Context, l Lock, ran *backend.Result) {
-	const overtime = 100 * time.Millisecond // a file system that hangs ignores the context
-	_, err := held.Await(hurry, overtime, func() (none struct{}, _ error) {
+	const abandonAfter = 100 * time.Millisecond // a file system that hangs ignores the context
+	_, err := held.Await(hurry, abandonAfter, func() (none struct{}, _ error) {
 		if ran == nil {
 			l.Sequence.Undo(hurry)
 			return none, l.Schedule.Undo(hurry, unstartedCode(s.startErr))
