@@ -17,7 +17,7 @@ import (
 
 var slowLinks atomic.Int64
 
-// slowLink needs two slow answers for each operation.
+// slowLink needs two slow answers for each operation, and four for a write of the record.
 type slowLink struct {
 	fullBackend
 	address string
@@ -66,6 +66,9 @@ func (l *slowLink) LoadPeriod(ctx context.Context, name string) (backend.PeriodR
 }
 
 func (l *slowLink) SwapPeriod(ctx context.Context, name string, old backend.PeriodRecord, text []byte, keep time.Duration) (bool, error) {
+	if _, err := slowly(ctx, l, func() (bool, error) { return false, nil }); err != nil {
+		return false, err
+	}
 	return slowly(ctx, l, func() (bool, error) { return l.fullBackend.SwapPeriod(ctx, name, old, text, keep) })
 }
 
@@ -91,16 +94,18 @@ var slowDelays = []time.Duration{600 * time.Millisecond, 1200 * time.Millisecond
 func TestSlowServiceCostsNoRun(t *testing.T) {
 	cron, err := schedule.Cron("@daily", time.UTC, time.Hour)
 	check(t, err)
-	for _, delay := range slowDelays {
-		virtualtime.Test(t, func(t *testing.T) {
-			server, results := new(memorytest.Server), make(chan string)
-			for pid := 1; pid <= 2; pid++ {
-				go func() { results <- startSlowly(t.Context(), server, delay, pid, cron) }()
-			}
-			if first, second := <-results, <-results; min(first, second) != "runs" || max(first, second) != "skips" {
-				t.Errorf("with %v per answer, one host %s, and the other %s", delay, first, second)
-			}
-		})
+	for _, period := range []schedule.Period{cron, schedule.Every(24 * time.Hour)} {
+		for _, delay := range slowDelays {
+			virtualtime.Test(t, func(t *testing.T) {
+				server, results := new(memorytest.Server), make(chan string)
+				for pid := 1; pid <= 2; pid++ {
+					go func() { results <- startSlowly(t.Context(), server, delay, pid, period) }()
+				}
+				if first, second := <-results, <-results; min(first, second) != "runs" || max(first, second) != "skips" {
+					t.Errorf("%v with %v per answer: one host %s, and the other %s", period, delay, first, second)
+				}
+			})
+		}
 	}
 }
 
