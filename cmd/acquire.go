@@ -149,7 +149,7 @@ func (a *app) acquire(o *acquireOptions) error {
 	plan.Waiting.Progress = waitProgress(a.ui, service.Limits(), func(string) held.Options { return held.Options{} })
 	hurry, finish := a.watchCleanup(service)
 	defer finish()
-	taken, err := a.take(service, plan, &o.lockFlags, signals)
+	taken, err := a.waitForLocks(service, plan, &o.lockFlags, signals)
 	if err != nil {
 		return err
 	}

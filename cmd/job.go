@@ -74,7 +74,7 @@ func (j *job) do(service *locks.Service, t target.Target, w work) (none session.
 	defer finish()
 	events := &runEvents{ui: j.ui, opts: j.opts, defaultLocks: t.URL == "" && t.Path == ""}
 	w.plan.Waiting.Progress = waitProgress(j.ui, service.Limits(), events.keep)
-	taken, err := j.take(service, w.plan, &j.opts.lockFlags, j.signals)
+	taken, err := j.waitForLocks(service, w.plan, &j.opts.lockFlags, j.signals)
 	if err != nil {
 		return none, err
 	}

@@ -50,14 +50,14 @@ func checkTTL(ttl time.Duration, limits backend.Limits) error {
 	return nil
 }
 
-// take gets all locks of the plan or none. Signals cancel it.
-func (a *app) take(service *locks.Service, plan locks.Plan, f *lockFlags, signals *runner.Signals) (taken []locks.Lock, err error) {
+// waitForLocks gets all locks of the plan or none. Signals cancel it.
+func (a *app) waitForLocks(service *locks.Service, plan locks.Plan, f *lockFlags, signals *runner.Signals) (taken []locks.Lock, err error) {
 	a.ui.Detail(plan.Requests[0].Name, "lock service: %s", status.DescribeService(service.Limits()))
-	var attempt *locks.Attempt
+	var acquisition *locks.Acquisition
 	if plan.Token == "" && a.settings.path() == "" {
 		mistakes.WarnUnprotected(a.ui, service.Backend(), plan.Requests)
 		plan.Waiting.OnNested = func(req backend.Request, outer backend.Holder) {
-			warnNested(a.ui, req, cmp.Or(hintWithoutReentrant(plan, attempt), a.settings.selfDeadlockHint(req, outer)))
+			warnNested(a.ui, req, cmp.Or(hintWithoutReentrant(plan, acquisition), a.settings.selfDeadlockHint(req, outer)))
 		}
 	}
 	wait := interrupt.NewWait(signals)
@@ -65,12 +65,12 @@ func (a *app) take(service *locks.Service, plan locks.Plan, f *lockFlags, signal
 	plan.Waiting.OnYield = func() {
 		a.ui.Progress(plan.Requests[0].Name, "a run with a higher number has asked for the lock, so this one displaces nobody")
 	}
-	attempt, err = service.Ask(plan)
+	acquisition, err = service.Ask(plan)
 	if err != nil {
 		return nil, err
 	}
 	err = wait.Run(func(ctx context.Context) (err error) {
-		taken, err = attempt.Take(ctx)
+		taken, err = acquisition.Take(ctx)
 		return err
 	}, func() { locks.Undo(taken) })
 	switch failed, isLockError := errors.AsType[*acquire.LockError](err); {
@@ -80,13 +80,13 @@ func (a *app) take(service *locks.Service, plan locks.Plan, f *lockFlags, signal
 		e := a.explain(failed.Request.Name, a.notAcquired(failed.Request, f, failed.Err))
 		switch _, own := errors.AsType[*acquire.ParentError](failed.Err); {
 		case own:
-			e.hint = cmp.Or(hintWithoutReentrant(plan, attempt), e.hint)
-		case e.outcome == outcomeBusy && attempt.FileInUse():
+			e.hint = cmp.Or(hintWithoutReentrant(plan, acquisition), e.hint)
+		case e.outcome == outcomeBusy && acquisition.FileInUse():
 			a.settings.explainFileInUse(e)
 		case e.outcome == outcomeBusy && plan.Periodic():
-			return nil, a.refused(plan.Requests[0].Name, attempt, failed.Err, *e, signals)
+			return nil, a.refused(plan.Requests[0].Name, acquisition, failed.Err, *e, signals)
 		case e.code == exitLost && plan.Periodic():
-			e.refusal = yielded(attempt, failed.Err, signals)
+			e.refusal = yielded(acquisition, failed.Err, signals)
 		}
 		return nil, a.named(failed.Request.Name, e)
 	case errors.Is(err, locks.ErrNoMinHold):

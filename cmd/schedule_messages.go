@@ -76,7 +76,7 @@ func (o *runOptions) howToRun(by *schedule.Skip) string {
 }
 
 // refused returns the error of a periodic job whose lock is busy, with what that means for its period.
-func (a *app) refused(name string, attempt *locks.Attempt, cause error, busy exitError, signals *runner.Signals) error {
+func (a *app) refused(name string, attempt *locks.Acquisition, cause error, busy exitError, signals *runner.Signals) error {
 	var r schedule.Refusal
 	err := interrupt.Run(signals, func(ctx context.Context) (err error) {
 		r, err = attempt.Refuse(ctx, cause)
@@ -105,7 +105,7 @@ func (a *app) refused(name string, attempt *locks.Attempt, cause error, busy exi
 }
 
 // yielded returns why a start that was superseded counts as skipped, or nil if it stays an error.
-func yielded(attempt *locks.Attempt, cause error, signals *runner.Signals) *schedule.Refusal {
+func yielded(attempt *locks.Acquisition, cause error, signals *runner.Signals) *schedule.Refusal {
 	var r schedule.Refusal
 	err := interrupt.Run(signals, func(ctx context.Context) (err error) {
 		r, err = attempt.Yield(ctx, cause)

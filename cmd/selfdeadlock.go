@@ -48,7 +48,7 @@ func (s settings) selfDeadlockHint(req backend.Request, h backend.Holder) string
 }
 
 // hintWithoutReentrant returns the remedy for a command line that refuses --reentrant, or else "".
-func hintWithoutReentrant(plan locks.Plan, attempt *locks.Attempt) string {
+func hintWithoutReentrant(plan locks.Plan, attempt *locks.Acquisition) string {
 	switch {
 	case len(plan.Requests) > 1: // --also
 		return "leave this lock out, or use another lock name"

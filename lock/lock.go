@@ -112,7 +112,7 @@ func afterCleanup(ctx context.Context, service *locks.Service, err error) error 
 	return err
 }
 
-// notAcquired translates an error of locks.Attempt.Take.
+// notAcquired translates an error of locks.Acquisition.Take.
 func notAcquired(ctx context.Context, name string, err error) error {
 	if failed, ok := errors.AsType[*acquire.LockError](err); ok {
 		err = failed.Err

@@ -62,7 +62,7 @@ var (
 	queues   = map[queueKey]*queue{}
 )
 
-// takeInOrder is locks.Attempt.Take, after the goroutines that came earlier have asked for the lock.
+// takeInOrder is locks.Acquisition.Take, after the goroutines that came earlier have asked for the lock.
 func takeInOrder(ctx context.Context, service *locks.Service, req backend.Request) (taken []locks.Lock, _ error) {
 	plan := locks.Plan{Requests: []backend.Request{req}}
 	if b := service.Backend(); !req.NoWait && reflect.ValueOf(b).Comparable() { // a map panics with other keys
@@ -79,11 +79,11 @@ func takeInOrder(ctx context.Context, service *locks.Service, req backend.Reques
 		}
 		plan.Waiting.Progress = func(string) acquire.Progress { return acquire.Progress{Waiting: q.note} }
 	}
-	attempt, err := service.Ask(plan)
+	acquisition, err := service.Ask(plan)
 	if err != nil {
 		return nil, err
 	}
-	return attempt.Take(ctx)
+	return acquisition.Take(ctx)
 }
 
 func join(b backend.Backend, req backend.Request) (*queue, *ticket) {

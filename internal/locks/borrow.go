@@ -31,7 +31,7 @@ type Step struct {
 
 // borrow keeps the lock of Plan.Token. Its Release leaves the lock taken. The errors are those of Backend.Attach, or
 // ErrRevoked.
-func (a *Attempt) borrow(ctx context.Context) ([]Lock, error) {
+func (a *Acquisition) borrow(ctx context.Context) ([]Lock, error) {
 	st, err := a.service.statusWith(ctx, a.looking(), a.name())
 	if err != nil {
 		return nil, err
@@ -57,7 +57,7 @@ func (a *Attempt) borrow(ctx context.Context) ([]Lock, error) {
 }
 
 // keepUnowned keeps a lock that another dlock has taken.
-func (a *Attempt) keepUnowned(ctx context.Context, hold backend.Hold, mode backend.Mode) ([]Lock, error) {
+func (a *Acquisition) keepUnowned(ctx context.Context, hold backend.Hold, mode backend.Mode) ([]Lock, error) {
 	l, err := held.Keep(ctx, hold, a.plan.Waiting.ProgressOf(a.name()).Keep)
 	if err != nil {
 		return nil, err
@@ -67,7 +67,7 @@ func (a *Attempt) keepUnowned(ctx context.Context, hold backend.Hold, mode backe
 
 // share lets this process work under a lock of dlock acquire. The error is ErrRunning for other holders, and for a
 // script whose keeper cannot stop this process.
-func (a *Attempt) share(ctx context.Context, h backend.Holder, seen *backend.PeriodRecord) (backend.Hold, error) {
+func (a *Acquisition) share(ctx context.Context, h backend.Holder, seen *backend.PeriodRecord) (backend.Hold, error) {
 	if h.Owner.Kind != backend.Detached {
 		return a.service.joinScript(ctx, a.name(), h)
 	}
@@ -82,7 +82,7 @@ func (a *Attempt) share(ctx context.Context, h backend.Holder, seen *backend.Per
 	return borrow()
 }
 
-func (a *Attempt) attach(ctx context.Context, token string, ttl time.Duration) (backend.Hold, error) {
+func (a *Acquisition) attach(ctx context.Context, token string, ttl time.Duration) (backend.Hold, error) {
 	return fetch(ctx, a.service, a.looking(), func(ctx context.Context) (backend.Hold, error) {
 		return attach(ctx, a.service.b, a.name(), token, ttl)
 	})

@@ -67,7 +67,7 @@ func request(pid int, kind backend.OwnerKind) backend.Request {
 	}
 }
 
-func ask(t *testing.T, s *Service, req backend.Request, o acquire.Options) *Attempt {
+func ask(t *testing.T, s *Service, req backend.Request, o acquire.Options) *Acquisition {
 	t.Helper()
 	attempt, err := s.Ask(Plan{Requests: []backend.Request{req}, Waiting: o})
 	check(t, err)

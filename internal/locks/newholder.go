@@ -35,7 +35,7 @@ func mayBeSameJob(h backend.Holder) bool {
 
 // awaitNewHolder delays the refusal of a periodic job until a new holder has recorded its start. A job with --cron joins
 // the queue unless the record shows that start, and so runs if its locks become free. Any other error is returned at once.
-func (a *Attempt) awaitNewHolder(ctx context.Context, refusal error) ([]Lock, error) {
+func (a *Acquisition) awaitNewHolder(ctx context.Context, refusal error) ([]Lock, error) {
 	busy, queues := busyOf(refusal), a.plan.Schedule.Period.IsCron()
 	worthWaiting := mayBeSameJob
 	if queues {
@@ -68,7 +68,7 @@ func (a *Attempt) awaitNewHolder(ctx context.Context, refusal error) ([]Lock, er
 		}
 	})
 	if queues {
-		locks, err := a.waitingBriefly(wait).takeOnce(ctx)
+		locks, err := a.waitingBriefly(wait).request(ctx)
 		if errors.Is(err, errHasRun) {
 			return nil, refusal
 		}
@@ -85,7 +85,7 @@ func (a *Attempt) awaitNewHolder(ctx context.Context, refusal error) ([]Lock, er
 
 // mayHaveLostToRival reports whether another start of the same job may have caused the refusal. Any other holder will
 // record no start, so watching for one would only let later runs get ahead in the queue.
-func (a *Attempt) mayHaveLostToRival(refusal error) bool {
+func (a *Acquisition) mayHaveLostToRival(refusal error) bool {
 	failed, ok := errors.AsType[*acquire.LockError](refusal)
 	if !ok || failed.Request.Name != a.name() {
 		return false
@@ -97,8 +97,8 @@ func (a *Attempt) mayHaveLostToRival(refusal error) bool {
 	})
 }
 
-// waitingBriefly returns the attempt with a plain wait.
-func (a Attempt) waitingBriefly(wait time.Duration) *Attempt {
+// waitingBriefly returns the acquisition with a plain wait.
+func (a Acquisition) waitingBriefly(wait time.Duration) *Acquisition {
 	requests, options := slices.Clone(a.plan.Requests), a.plan.Waiting
 	for i := range requests {
 		requests[i].NoWait = false

@@ -22,7 +22,7 @@ const memberPoll = time.Second
 
 // takeMember takes the first free member of the pool, for a run that holds its slot. The slots only keep the queue. Each
 // member is an exclusive lock, and may be busy all the same: after a crash, or because somebody has taken it by its name.
-func (a *Attempt) takeMember(ctx context.Context, taken []Lock) (Lock, error) {
+func (a *Acquisition) takeMember(ctx context.Context, taken []Lock) (Lock, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	slot := a.plan.Requests[0]
@@ -35,7 +35,7 @@ func (a *Attempt) takeMember(ctx context.Context, taken []Lock) (Lock, error) {
 }
 
 // awaitMember looks at the pool until this run gets a member, or its wait is over.
-func (a *Attempt) awaitMember(ctx context.Context, slot Lock) (Lock, error) {
+func (a *Acquisition) awaitMember(ctx context.Context, slot Lock) (Lock, error) {
 	// A run that ends frees its slot and its member at the same time, so the first pause is short.
 	const shortest, worthAQueue, worthALine = 5 * time.Millisecond, 20 * time.Millisecond, 500 * time.Millisecond
 	var (
@@ -86,7 +86,7 @@ func (a *Attempt) awaitMember(ctx context.Context, slot Lock) (Lock, error) {
 }
 
 // reportMemberWait reports the wait for a member until ctx ends.
-func (a *Attempt) reportMemberWait(ctx context.Context, slot Lock, busy *backend.BusyError) {
+func (a *Acquisition) reportMemberWait(ctx context.Context, slot Lock, busy *backend.BusyError) {
 	first := backend.Wait{Holders: busy.Holders, Ahead: busy.Ahead}
 	a.plan.Waiting.ProgressOf(slot.Name).Follow(ctx, first, func(ctx context.Context) backend.Wait {
 		v := a.viewPool(ctx, slot.Grant().Fence)
@@ -96,7 +96,7 @@ func (a *Attempt) reportMemberWait(ctx context.Context, slot Lock, busy *backend
 
 // blocksOneOf reports whether one of these holders of members waits for a lock of this run. The order of names does not
 // prevent that, since the member comes last.
-func (a *Attempt) blocksOneOf(ctx context.Context, holders []backend.Holder) bool {
+func (a *Acquisition) blocksOneOf(ctx context.Context, holders []backend.Holder) bool {
 	holders = slices.DeleteFunc(slices.Clone(holders), func(h backend.Holder) bool {
 		return h.Owner.Pool != "" || h.Owner.Kind == backend.Detached // it waits for nothing more
 	})
@@ -118,7 +118,7 @@ func (a *Attempt) blocksOneOf(ctx context.Context, holders []backend.Holder) boo
 }
 
 // tryMembers asks for each member once. If all are busy, the *backend.BusyError has all their holders.
-func (a *Attempt) tryMembers(ctx context.Context, names []string) (Lock, error) {
+func (a *Acquisition) tryMembers(ctx context.Context, names []string) (Lock, error) {
 	all := &backend.BusyError{}
 	for _, name := range names {
 		req := a.memberRequest(name)
@@ -133,16 +133,16 @@ func (a *Attempt) tryMembers(ctx context.Context, names []string) (Lock, error) 
 	return Lock{}, all
 }
 
-func (a *Attempt) memberRequest(name string) backend.Request {
+func (a *Acquisition) memberRequest(name string) backend.Request {
 	req := a.plan.member
 	req.Name = name
 	req.Mode = backend.Mode{Kind: backend.Exclusive}
 	return req
 }
 
-func (a *Attempt) acquireMember(ctx context.Context, req backend.Request, progress func(string) acquire.Progress) (Lock, error) {
+func (a *Acquisition) acquireMember(ctx context.Context, req backend.Request, progress func(string) acquire.Progress) (Lock, error) {
 	options := acquire.Options{Progress: progress, OnToken: a.plan.Waiting.OnToken}
-	taken, err := acquire.Ask(a.service.b, []backend.Request{req}, options).Take(ctx)
+	taken, err := acquire.Ask(a.service.b, []backend.Request{req}, options).Collect(ctx)
 	if err != nil {
 		return Lock{}, err
 	}
@@ -152,7 +152,7 @@ func (a *Attempt) acquireMember(ctx context.Context, req backend.Request, progre
 }
 
 // statesOf returns the state of each lock that can be read now.
-func (a *Attempt) statesOf(ctx context.Context, names []string) map[string]backend.Status {
+func (a *Acquisition) statesOf(ctx context.Context, names []string) map[string]backend.Status {
 	ctx, cancel := retry.WithTimeout(ctx, retry.LongTimeout)
 	defer cancel()
 	list, _ := a.service.inspect(glance.With(ctx), names...)
@@ -165,7 +165,7 @@ func (a *Attempt) statesOf(ctx context.Context, names []string) map[string]backe
 
 // showMembers puts the holders of the members into an error that says that all slots of a pool are taken. If a member is free,
 // the slots explain more, and the error stays as it is.
-func (a *Attempt) showMembers(ctx context.Context, err error) {
+func (a *Acquisition) showMembers(ctx context.Context, err error) {
 	failed, ok := errors.AsType[*acquire.LockError](err)
 	if !ok || len(a.plan.Pool) == 0 || failed.Request.Name != a.name() {
 		return

@@ -19,7 +19,7 @@ import (
 func (p Plan) keepsOnlyMember() bool { return p.member.Detached || p.member.Owner.Watched }
 
 // KeepsOnlyMember reports whether Take gives up the slot of a pool once it has a member.
-func (a *Attempt) KeepsOnlyMember() bool { return a.plan.keepsOnlyMember() }
+func (a *Acquisition) KeepsOnlyMember() bool { return a.plan.keepsOnlyMember() }
 
 // waitingSlot returns the request for a slot that belongs to this process, as that of a run does. The order of the pool sees
 // such a slot, and a waiter that is killed blocks it only for the default TTL.
@@ -34,7 +34,7 @@ func waitingSlot(req backend.Request, limits backend.Limits) backend.Request {
 }
 
 // dropSlot releases the slot of a run that has its member.
-func (a *Attempt) dropSlot(ctx context.Context, slot Lock) {
+func (a *Acquisition) dropSlot(ctx context.Context, slot Lock) {
 	a.noteUse(ctx, slot.Name)
 	_ = slot.Release(ctx, nil) // otherwise it ends with its lease, and later runs pass it until then
 }
@@ -43,7 +43,7 @@ func (a *Attempt) dropSlot(ctx context.Context, slot Lock) {
 func isMember(name string, h backend.Holder) bool { return h.Owner.Pool != "" && h.Owner.Pool != name }
 
 // ownMembers returns the holders for which dlock acquire --pool has taken a member, and under which this process runs.
-func (a *Attempt) ownMembers(holders []backend.Holder) []backend.Holder {
+func (a *Acquisition) ownMembers(holders []backend.Holder) []backend.Holder {
 	return slices.DeleteFunc(slices.Clone(holders), func(h backend.Holder) bool {
 		if h.Owner.Pool != a.name() || !acquire.Lendable(h) {
 			return true
@@ -54,7 +54,7 @@ func (a *Attempt) ownMembers(holders []backend.Holder) []backend.Holder {
 }
 
 // reuseMember keeps the member of an outer dlock acquire --pool. It returns no lock if there is none.
-func (a *Attempt) reuseMember(ctx context.Context) ([]Lock, error) {
+func (a *Acquisition) reuseMember(ctx context.Context) ([]Lock, error) {
 	own := a.ownMembers(a.viewPool(ctx, 0).holders)
 	h, found := enclosing(own)
 	if !found {

@@ -25,7 +25,7 @@ type poolView struct {
 
 // viewPool reads the slots and the members, for the run whose slot has this fencing token. A member that cannot be read
 // counts as free, so the request for it reports why.
-func (a *Attempt) viewPool(ctx context.Context, fence uint64) (v poolView) {
+func (a *Acquisition) viewPool(ctx context.Context, fence uint64) (v poolView) {
 	states := a.statesOf(ctx, append([]string{a.name()}, a.plan.Pool...))
 	for _, name := range a.plan.Pool {
 		if len(states[name].Holders) == 0 {
@@ -65,7 +65,7 @@ func (v poolView) queue() backend.Status {
 
 // limitPoolQueue returns a context that ends if --max-waiters others are ahead in a pool. The queue of the slots alone does
 // not show that, since a run with a slot may wait too.
-func (a *Attempt) limitPoolQueue(ctx context.Context) (_ context.Context, stop func()) {
+func (a *Acquisition) limitPoolQueue(ctx context.Context) (_ context.Context, stop func()) {
 	most := a.plan.Waiting.MaxWaiters
 	if len(a.plan.Pool) == 0 || most == 0 {
 		return ctx, func() {}
@@ -112,7 +112,7 @@ type memberQueues struct {
 const mostQueues = 8
 
 // join queues for the members of these holders, unless q has done so before. It leaves out members that are out of service.
-func (q *memberQueues) join(ctx context.Context, a *Attempt, holders []backend.Holder) {
+func (q *memberQueues) join(ctx context.Context, a *Acquisition, holders []backend.Holder) {
 	if q.granted != nil {
 		return
 	}

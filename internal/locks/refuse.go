@@ -13,7 +13,7 @@ import (
 func (p Plan) Periodic() bool { return p.Schedule != schedule.Options{} }
 
 // Refuse is schedule.Job.Refuse for a periodic job whose Take has failed because one of its locks is busy.
-func (a *Attempt) Refuse(ctx context.Context, cause error) (schedule.Refusal, error) {
+func (a *Acquisition) Refuse(ctx context.Context, cause error) (schedule.Refusal, error) {
 	var holders []backend.Holder
 	if busy := busyOf(cause); busy != nil && !a.watched {
 		holders = busy.Holders
@@ -22,7 +22,7 @@ func (a *Attempt) Refuse(ctx context.Context, cause error) (schedule.Refusal, er
 }
 
 // Yield is schedule.Job.Yield for the error of Take. It returns the zero value unless a job with --cron was superseded.
-func (a *Attempt) Yield(ctx context.Context, cause error) (schedule.Refusal, error) {
+func (a *Acquisition) Yield(ctx context.Context, cause error) (schedule.Refusal, error) {
 	_, replaced := errors.AsType[*acquire.ReplacedError](cause)
 	if !replaced || !a.plan.Schedule.Period.IsCron() {
 		return schedule.Refusal{}, nil

@@ -27,10 +27,10 @@ type TokenFile interface {
 var ErrDetachedInFile = errors.New("its token still holds the lock, which --pid cannot take over")
 
 // FileInUse reports whether Take has found another script at work with the token in the file.
-func (a *Attempt) FileInUse() bool { return a.rival }
+func (a *Acquisition) FileInUse() bool { return a.rival }
 
 // resume renews the lock of the token in the file. It returns no lock if the run must ask for a new one.
-func (a *Attempt) resume(ctx context.Context) ([]Lock, error) {
+func (a *Acquisition) resume(ctx context.Context) ([]Lock, error) {
 	req := a.plan.Requests[0]
 	token, err := a.plan.TokenFile.Read()
 	if token == "" || err != nil {
@@ -88,7 +88,7 @@ func (s *Service) othersRunSteps(st backend.Status, h backend.Holder) bool {
 }
 
 // awaitEnd treats the lock as busy while h holds it. The service would grant a shared lock or a slot beside h.
-func (a *Attempt) awaitEnd(ctx context.Context, h backend.Holder) error {
+func (a *Acquisition) awaitEnd(ctx context.Context, h backend.Holder) error {
 	req, busy := a.plan.Requests[0], &backend.BusyError{Holders: []backend.Holder{h}}
 	switch _, isParent := owner.Parent(busy.Holders); {
 	case h.Mode.Kind == backend.Exclusive, req.Mode.Kind == backend.Exclusive:
@@ -115,7 +115,7 @@ func (a *Attempt) awaitEnd(ctx context.Context, h backend.Holder) error {
 
 // storeToken writes the token of this run's holder to the plan's file, if it has one. The error is a *backend.BusyError if
 // another holder has written its token first.
-func (a *Attempt) storeToken(ctx context.Context, own backend.Holder) error {
+func (a *Acquisition) storeToken(ctx context.Context, own backend.Holder) error {
 	file := a.plan.TokenFile
 	switch {
 	case file == nil:
@@ -138,7 +138,7 @@ func (a *Attempt) storeToken(ctx context.Context, own backend.Holder) error {
 }
 
 // checkEnded returns a *backend.BusyError if a token from the file still holds the lock, for another holder than own.
-func (a *Attempt) checkEnded(ctx context.Context, token, own string) error {
+func (a *Acquisition) checkEnded(ctx context.Context, token, own string) error {
 	token, _ = OuterToken(token)
 	own, _ = OuterToken(own)
 	if token == "" || token == own {

@@ -24,7 +24,7 @@ var ErrNotInJob = errors.New("does not run under the dlock that holds this lock"
 
 // reuse keeps the lock if a dlock that started this process holds it. Otherwise it returns no lock. The error is an
 // *acquire.ParentError if the lock is held in a mode that allows less than the request asks for.
-func (a *Attempt) reuse(ctx context.Context) ([]Lock, error) {
+func (a *Acquisition) reuse(ctx context.Context) ([]Lock, error) {
 	switch hold, _, err := a.outer(ctx); {
 	case err != nil:
 		return nil, err
@@ -39,7 +39,7 @@ func (a *Attempt) reuse(ctx context.Context) ([]Lock, error) {
 // JoinOuter makes an outer dlock keep its lock for a script and its subshells too, which then need no keeper. It returns
 // a grant with an inner token, and the outer holder, or nil if there is none. The errors are ErrLost, ErrNotInJob, and those of a
 // reentrant Take.
-func (a *Attempt) JoinOuter(ctx context.Context, script proc.Process, subshells []proc.Process) (backend.Grant, *backend.Holder, error) {
+func (a *Acquisition) JoinOuter(ctx context.Context, script proc.Process, subshells []proc.Process) (backend.Grant, *backend.Holder, error) {
 	hold, h, err := a.outer(ctx)
 	if hold == nil || err != nil {
 		return backend.Grant{}, nil, err
@@ -82,7 +82,7 @@ func joiners(h backend.Holder, script proc.Process, subshells []proc.Process) []
 }
 
 // outer returns the hold of an enclosing dlock, or nil.
-func (a *Attempt) outer(ctx context.Context) (backend.Hold, backend.Holder, error) {
+func (a *Acquisition) outer(ctx context.Context) (backend.Hold, backend.Holder, error) {
 	s, req := a.service, a.plan.Requests[0]
 	st, err := s.statusWith(glance.With(ctx), a.looking(), req.Name)
 	if err = cmp.Or(err, st.Err); err != nil {
@@ -104,7 +104,7 @@ func (a *Attempt) outer(ctx context.Context) (backend.Hold, backend.Holder, erro
 
 // shareNested is like share, but also accepts a dlock run, or the keeper of an earlier release. These stop only their
 // descendants, so the error stays ErrRunning for other processes.
-func (a *Attempt) shareNested(ctx context.Context, h backend.Holder, seen *backend.PeriodRecord) (backend.Hold, error) {
+func (a *Acquisition) shareNested(ctx context.Context, h backend.Holder, seen *backend.PeriodRecord) (backend.Hold, error) {
 	hold, err := a.share(ctx, h, seen)
 	if !errors.Is(err, backend.ErrRunning) {
 		return hold, err

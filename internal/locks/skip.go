@@ -22,7 +22,7 @@ func (p Plan) avoidsQueue() bool {
 }
 
 // skipWithoutLock returns a *SkipError or nil.
-func (a *Attempt) skipWithoutLock(ctx context.Context) error {
+func (a *Acquisition) skipWithoutLock(ctx context.Context) error {
 	if !a.plan.readsFirst() {
 		return nil
 	}

@@ -30,13 +30,13 @@ type Lock struct {
 // ErrNoMinHold means that the locks of a service end with their process.
 var ErrNoMinHold = errors.New("this lock cannot outlast its process")
 
-// Attempt is the wait of one run for its locks.
-type Attempt struct {
+// Acquisition is the wait of one run for its locks.
+type Acquisition struct {
 	service  *Service
 	plan     Plan
 	asked    time.Time
 	jobs     []*schedule.Job // of each request
-	waiting  *acquire.Attempt
+	waiting  *acquire.Group
 	sequence *schedule.Sequence // of the first request
 	watched  bool               // the run has spent time outside the queue, so the holders that refused it may have crashed since
 
@@ -47,13 +47,13 @@ type Attempt struct {
 
 // Ask notes the time at which a run asks for its locks. That time decides its period, its order among the runs with
 // --replace, and the end of its wait. Ask sends no request.
-func (s *Service) Ask(p Plan) (*Attempt, error) {
+func (s *Service) Ask(p Plan) (*Acquisition, error) {
 	p = s.complete(p)
 	sequence, err := schedule.NewSequence(s.b, p.Requests[0])
 	if err != nil {
 		return nil, err
 	}
-	a := &Attempt{service: s, plan: p, asked: time.Now(), sequence: sequence}
+	a := &Acquisition{service: s, plan: p, asked: time.Now(), sequence: sequence}
 	for _, req := range p.Requests {
 		job, err := schedule.Ask(s.b, req, p.Command, p.Schedule)
 		if err != nil {
@@ -67,17 +67,17 @@ func (s *Service) Ask(p Plan) (*Attempt, error) {
 	return a, nil
 }
 
-func (a *Attempt) name() string { return a.plan.Requests[0].Name }
+func (a *Acquisition) name() string { return a.plan.Requests[0].Name }
 
 // looking returns the policy of a request that comes before or in place of the request for the lock.
-func (a *Attempt) looking() retry.Policy {
+func (a *Acquisition) looking() retry.Policy {
 	return a.service.outlasting(patience.Looking(a.plan.Requests[0], a.plan.Waiting.Wait))
 }
 
 // Take returns the locks of the run in the order of the requests, with the member of a pool last. dlock acquire gets only
 // that member. If the plan allows it, Take uses a lock that is taken already. Otherwise it acquires all locks or none. The error
 // is an *acquire.LockError, a *SkipError, ErrNoMinHold, or the cause for which ctx was cancelled. Take may be called again.
-func (a *Attempt) Take(ctx context.Context) ([]Lock, error) {
+func (a *Acquisition) Take(ctx context.Context) ([]Lock, error) {
 	ctx = a.service.withCleanup(ctx)
 	if err := a.sequence.Look(ctx); err != nil {
 		return nil, a.failed(err)
@@ -85,33 +85,29 @@ func (a *Attempt) Take(ctx context.Context) ([]Lock, error) {
 	if err := a.skipWithoutLock(ctx); err != nil {
 		return nil, err
 	}
-	locks, err := a.take(ctx)
-	if err == nil {
-		locks[0].Sequence = a.sequence
-	}
-	return locks, err
-}
-
-func (a *Attempt) take(ctx context.Context) ([]Lock, error) {
 	for answered := false; ; answered = true {
 		locks, err := a.existing(ctx)
 		if err != nil {
 			return nil, a.failed(err)
-		} else if locks != nil {
-			return locks, nil
 		}
-		locks, err = a.takeOnce(ctx)
+		if locks == nil {
+			locks, err = a.request(ctx)
+		}
 		if err != nil && a.plan.Periodic() {
 			locks, err = a.awaitNewHolder(ctx, err)
 		}
+		if err == nil {
+			locks[0].Sequence = a.sequence
+			return locks, nil
+		}
 		if !a.startsOver(ctx, err, answered) {
-			return locks, err
+			return nil, err
 		}
 	}
 }
 
 // existing returns the lock of an earlier dlock that the plan wants to use, or nil.
-func (a *Attempt) existing(ctx context.Context) ([]Lock, error) {
+func (a *Acquisition) existing(ctx context.Context) ([]Lock, error) {
 	switch {
 	case a.plan.Token != "":
 		return a.borrow(ctx)
@@ -125,25 +121,26 @@ func (a *Attempt) existing(ctx context.Context) ([]Lock, error) {
 
 // startsOver reports whether a run asks for its locks again after err. That happens if it has held some locks and waited
 // for another, and an outage has ended their leases. answered says that the service has worked in an earlier round.
-func (a *Attempt) startsOver(ctx context.Context, err error, answered bool) bool {
+func (a *Acquisition) startsOver(ctx context.Context, err error, answered bool) bool {
 	outage := errors.Is(err, renew.ErrLate) || (answered && backend.Retryable(err))
 	stillWaits := ctx.Err() == nil && !a.plan.Requests[0].NoWait && !a.waitIsOver()
 	return errors.Is(err, acquire.ErrStartOver) || (outage && stillWaits)
 }
 
-func (a *Attempt) failed(err error) error {
+func (a *Acquisition) failed(err error) error {
 	return &acquire.LockError{Request: a.plan.Requests[0], Err: err}
 }
 
-func (a *Attempt) waitIsOver() bool {
+func (a *Acquisition) waitIsOver() bool {
 	return a.plan.Waiting.Wait > 0 && time.Since(a.asked) >= a.plan.Waiting.Wait
 }
 
-func (a *Attempt) takeOnce(ctx context.Context) ([]Lock, error) {
+// request asks the service for new locks.
+func (a *Acquisition) request(ctx context.Context) ([]Lock, error) {
 	a.queued = true
 	ctx, stop := a.limitPoolQueue(ctx)
 	defer stop()
-	taken, err := a.waiting.Take(ctx)
+	taken, err := a.waiting.Collect(ctx)
 	if err != nil {
 		a.showMembers(ctx, err)
 		return nil, err
@@ -188,7 +185,7 @@ func (a *Attempt) takeOnce(ctx context.Context) ([]Lock, error) {
 }
 
 // noteUse lets dlock forget find a lock that will have no last run.
-func (a *Attempt) noteUse(ctx context.Context, name string) {
+func (a *Acquisition) noteUse(ctx context.Context, name string) {
 	_ = await(ctx, 0, func(ctx context.Context) error { return schedule.NoteUse(ctx, a.service.b, name) })
 }
 

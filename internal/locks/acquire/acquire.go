@@ -42,62 +42,58 @@ type Options struct {
 // errWaitOver cancels the request when Options.Wait is over.
 var errWaitOver = fmt.Errorf("the wait is over: %w", context.DeadlineExceeded)
 
-// Attempt is the wait of one run for its locks.
-type Attempt struct {
+// Group is the locks that one run waits for.
+type Group struct {
 	waiters []*waiter // in the order of their names, so that two runs cannot wait for each other
 }
 
 // Ask notes the time at which a run asks for its locks. It sends no request, and ignores the tokens of reqs.
-func Ask(b backend.Backend, reqs []backend.Request, o Options) *Attempt {
-	a, asked := &Attempt{}, time.Now()
+func Ask(b backend.Backend, reqs []backend.Request, o Options) *Group {
+	g, asked := &Group{}, time.Now()
 	for i, req := range reqs {
 		w := &waiter{b: b, req: req, index: i, o: o, say: o.ProgressOf(req.Name), asked: asked}
 		if req.Owner.Ordered {
 			w.order = newOrder(b, req)
 			w.order.turn.Occasion = o.Occasion
 		}
-		a.waiters = append(a.waiters, w)
+		g.waiters = append(g.waiters, w)
 	}
-	slices.SortFunc(a.waiters, func(x, y *waiter) int { return strings.Compare(x.req.Name, y.req.Name) })
-	return a
+	slices.SortFunc(g.waiters, func(x, y *waiter) int { return strings.Compare(x.req.Name, y.req.Name) })
+	return g
 }
 
-// Take acquires all locks or none, and returns them in the order of the requests. The error is a *LockError, or the
-// cause for which ctx was cancelled. Take may be called again. Each call has new tokens, since services block a token that
-// has left the queue.
-func (a *Attempt) Take(ctx context.Context) ([]*held.Lock, error) {
-	locks := make([]*held.Lock, len(a.waiters))
-	if err := a.takeInTurn(ctx, locks); err != nil {
-		held.UndoAll(locks)
-		return nil, err
-	}
-	return locks, nil
-}
-
-// takeInTurn fills locks, until one cannot be acquired or an earlier one is lost.
-func (a *Attempt) takeInTurn(ctx context.Context, locks []*held.Lock) error {
+// Collect acquires all locks or none, and returns them in the order of the requests. It stops if an earlier lock is lost. The
+// error is a *LockError, or the cause for which ctx was canceled. Collect may be called again. Each call has new tokens, since
+// services block a token that has left the queue.
+func (g *Group) Collect(ctx context.Context) (_ []*held.Lock, err error) {
+	locks := make([]*held.Lock, len(g.waiters))
+	defer func() {
+		if err != nil {
+			held.UndoAll(locks)
+		}
+	}()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	for _, w := range a.waiters {
+	for _, w := range g.waiters {
 		req := w.req
 		req.Token = w.newToken()
-		l, err := w.take(ctx, req)
+		l, err := w.obtain(ctx, req)
 		if req.NoWait && worthSecondTry(ctx, err) {
 			req.Token = w.newToken()
-			l, err = w.take(ctx, req)
+			l, err = w.obtain(ctx, req)
 		}
 		locks[w.index] = l
 		if cancelled(ctx) {
-			return context.Cause(ctx)
+			return nil, context.Cause(ctx)
 		}
 		if err != nil {
-			return &LockError{req, err}
+			return nil, &LockError{req, err}
 		}
 		defer context.AfterFunc(l.Context(), func() {
 			cancel(&LockError{req, &held.EarlyLossError{Err: context.Cause(l.Context())}})
 		})()
 	}
-	return nil
+	return locks, nil
 }
 
 // cancelled reports whether the lock is no longer wanted. A deadline only ends the wait.

@@ -36,10 +36,10 @@ type firstWait struct {
 	since time.Time
 }
 
-// take acquires the lock and starts to keep it. If it returns a lock with an error, the caller must release it.
-func (w *waiter) take(ctx context.Context, req backend.Request) (*held.Lock, error) {
+// obtain acquires the lock and starts to keep it. If it returns a lock with an error, the caller must release it.
+func (w *waiter) obtain(ctx context.Context, req backend.Request) (*held.Lock, error) {
 	ctx = cleanup.For(ctx, req)
-	hold, err := w.acquire(ctx, req)
+	hold, err := w.send(ctx, req)
 	if err != nil && !cancelled(ctx) {
 		err = w.explain(ctx, err)
 	}
@@ -63,8 +63,8 @@ func (w *waiter) take(ctx context.Context, req backend.Request) (*held.Lock, err
 	return l, nil
 }
 
-// acquire sends the request. It ends in time, whatever the service does.
-func (w *waiter) acquire(ctx context.Context, req backend.Request) (backend.Hold, error) {
+// send passes the request to the backend. It ends in time, whatever the service does.
+func (w *waiter) send(ctx context.Context, req backend.Request) (backend.Hold, error) {
 	ctx, leave := context.WithCancelCause(ctx)
 	defer leave(nil)
 	outage := &outage{say: w.say.Outage}
