@@ -16,8 +16,6 @@ const (
 	newHolder = 15 * time.Second
 	// newHolderWait is how long a start gives such a holder.
 	newHolderWait = 4 * time.Second
-	// requestsToFinish is how many answers that holder may need besides, which matters on a slow service.
-	requestsToFinish = 4
 	// shortestQueueWait lets a holder that gives up at the very end of that time release its lock.
 	shortestQueueWait = time.Second
 )
@@ -44,11 +42,10 @@ func (a *Acquisition) awaitNewHolder(ctx context.Context, refusal error) ([]Lock
 	if busy == nil || (len(busy.Holders) > 0 && !slices.ContainsFunc(busy.Holders, worthWaiting)) {
 		return nil, refusal
 	}
-	asked := time.Now()
-	if a.jobs[0].HasRun(ctx) {
+	if queues && a.jobs[0].HasRun(ctx) {
 		return nil, refusal
 	}
-	wait := newHolderWait + requestsToFinish*time.Since(asked)
+	wait := newHolderWait
 	if a.plan.avoidsQueue() && a.mayHaveLostToRival(refusal) {
 		began := time.Now()
 		if a.jobs[0].WatchWinner(ctx, wait) {

@@ -55,7 +55,7 @@ func (a *Acquisition) JoinOuter(ctx context.Context, script proc.Process, subshe
 	if err := a.storeToken(ctx, backend.Holder{Token: grant.Token, Mode: h.Mode}); err != nil {
 		return backend.Grant{}, nil, err
 	}
-	ctx, cancel := retry.WithTimeout(ctx, retry.LongTimeout)
+	ctx, cancel := context.WithTimeout(ctx, retry.LongTimeout)
 	defer cancel()
 	for _, p := range joiners(h, script, subshells) {
 		err = cmp.Or(err, keeper.Join(ctx, h.Token, p.PID))

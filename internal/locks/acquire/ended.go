@@ -7,13 +7,13 @@ import (
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/internal/locks/keeper"
 	"github.com/dlock/dlock/internal/locks/owner"
-	"github.com/dlock/dlock/internal/retry"
+	"github.com/dlock/dlock/internal/patience"
 )
 
 // AwaitEndedScripts waits for the release of each holder that is a script of this host and has ended. Its keeper begins the
 // release only then, so the next call of that script may come first. It reports whether there was such a holder.
 func AwaitEndedScripts(ctx context.Context, holders []backend.Holder) (found bool) {
-	ctx, cancel := retry.WithTimeout(ctx, retry.LongTimeout)
+	ctx, cancel := context.WithTimeout(ctx, patience.Finishing(0)) // the service may be slow
 	defer cancel()
 	for _, h := range holders {
 		ended := h.Owner.Watched && owner.StateOf(h.Owner) == owner.Ended

@@ -11,6 +11,7 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/internal/httpclient"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 // Options describe the jobs for which Examine checks a service.
@@ -120,7 +121,7 @@ const reachLimit = 15 * time.Second
 
 // reach checks that the service answers and accepts this user.
 func (d *doctor) reach(ctx context.Context) bool {
-	brief, cancel := context.WithTimeout(ctx, max(reachLimit, d.b.Limits().Connect)+d.b.Limits().Login)
+	brief, cancel := retry.WithBudget(ctx, max(reachLimit, d.b.Limits().Connect)+d.b.Limits().Login)
 	defer cancel()
 	begun := time.Now()
 	_, err := d.b.Inspect(brief, d.lock)

@@ -11,6 +11,7 @@ import (
 	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/internal/held"
 	"github.com/dlock/dlock/internal/locks/owner"
+	"github.com/dlock/dlock/internal/retry"
 	"github.com/dlock/dlock/internal/text"
 )
 
@@ -46,7 +47,7 @@ func (d *doctor) try(ctx context.Context) (backend.Lease, bool) {
 }
 
 func (d *doctor) take(ctx context.Context) (backend.Hold, error) {
-	brief, cancel := context.WithTimeout(ctx, acquireLimit)
+	brief, cancel := retry.WithBudget(ctx, acquireLimit)
 	defer cancel()
 	req := d.request()
 	req.NoWait = d.lock != probeName
