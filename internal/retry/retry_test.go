@@ -218,3 +218,17 @@ func TestErrorIsOnlyUnchangedIfAllAttemptsWere(t *testing.T) {
 		})
 	}
 }
+
+func TestAfterSilence(t *testing.T) {
+	for answers, want := range map[int]time.Duration{0: 2 * time.Second, 5: 7 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			began, called := time.Now(), make(chan time.Duration)
+			ctx, stop := retry.AfterSilence(t.Context(), 2*time.Second, func() { called <- time.Since(began) })
+			defer stop()
+			_ = newServer(time.Second).exchange(ctx, answers)
+			if after := <-called; after != want || ctx.Err() != nil {
+				t.Errorf("with %d answers, called after %v; the context has %v", answers, after, ctx.Err())
+			}
+		})
+	}
+}

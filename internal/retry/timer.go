@@ -27,12 +27,15 @@ func WithBudget(ctx context.Context, d time.Duration) (context.Context, context.
 // AfterSilence is like WithTimeout, but calls f instead of ending the context. After stop, f is no longer called.
 func AfterSilence(ctx context.Context, d time.Duration, f func()) (_ context.Context, stop func()) {
 	t := newTimer(ctx, d, observer)
-	context.AfterFunc(t, func() {
+	cancelCall := context.AfterFunc(t.Context, func() {
 		if t.hasExpired() {
 			f()
 		}
 	})
-	return context.WithValue(ctx, timerKey{}, t), t.stop
+	return context.WithValue(ctx, timerKey{}, t), func() {
+		cancelCall()
+		t.stop()
+	}
 }
 
 // Deadline is like ctx.Deadline, but also knows when the timeouts and budgets end unless an answer arrives first.
