@@ -149,7 +149,7 @@ func (b *Backend) sendAs(ctx context.Context, c *client, r request) error {
 		return err
 	}
 	for n, left := b.server.Load(), len(b.opts.Hosts); ; n, left = n+1, left-1 {
-		overdue := time.AfterFunc(httpclient.Overdue, func() { // so that a second try does not wait for the same server
+		overdue := time.AfterFunc(httpclient.Overdue(b.opts.Hosts[int(n)%len(b.opts.Hosts)], httpclient.UsuallyOverdue), func() { // so that a second try does not wait for the same server
 			if r.path != watchPath {
 				b.server.CompareAndSwap(n, n+1)
 			}

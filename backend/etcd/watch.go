@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dlock/dlock/internal/httpclient"
 	"github.com/dlock/dlock/internal/limited"
 )
 
@@ -28,7 +29,7 @@ func (b *Backend) await(ctx context.Context, w watch, d time.Duration) (changed 
 		create["filters"] = []string{"NOPUT"}
 	}
 	began := false
-	err = b.send(watching, request{watchPath, object{"create_request": create}, true, func(body io.Reader) error {
+	err = b.send(httpclient.Watch(watching), request{watchPath, object{"create_request": create}, true, func(body io.Reader) error {
 		for in := json.NewDecoder(io.LimitReader(body, limited.Record)); !changed; {
 			var answer struct {
 				Result *struct {

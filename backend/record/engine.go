@@ -94,6 +94,7 @@ func (e *Engine) load(ctx context.Context, name string) (*snapshot, error) {
 // is nil. It returns the record as stored, and the error of edit. After errCrowded, it returns the
 // record as last seen.
 func (e *Engine) change(ctx context.Context, name string, pause time.Duration, known *snapshot, edit func(*Record, *snapshot) error) (*snapshot, error) {
+	end, _ := retry.Deadline(ctx) // as it is now, since the answer to each conflict would postpone it
 	for conflicts := 0; ; conflicts++ {
 		if known == nil || known.Version == "" && conflicts > 0 {
 			var err error
@@ -127,7 +128,7 @@ func (e *Engine) change(ctx context.Context, name string, pause time.Duration, k
 		if swapped {
 			return known, answer
 		}
-		if err := giveWay(ctx, conflicts, pause); err != nil {
+		if err := giveWay(ctx, conflicts, pause, end); err != nil {
 			return known, err
 		}
 		if conflicts > 0 {
@@ -151,13 +152,13 @@ const reserve = time.Second
 var errCrowded = &backend.ServiceError{Msg: "too many processes use this lock at once; try again, or wait for the lock", Kind: backend.ErrUnavailable, Unchanged: true}
 
 // giveWay pauses after a conflict with another process. The pauses grow, so that a crowd that
-// arrives at the same moment soon spreads out.
-func giveWay(ctx context.Context, conflicts int, longest time.Duration) error {
+// arrives at the same moment soon spreads out. It gives up in time for end, unless that is zero.
+func giveWay(ctx context.Context, conflicts int, longest time.Duration, end time.Time) error {
 	if conflicts == 0 {
 		return nil
 	}
 	pause := rand.N(min(time.Millisecond<<min(conflicts, 10), longest))
-	if end, ok := retry.Deadline(ctx); ok && time.Until(end) < pause+reserve && conflicts > 3 {
+	if conflicts > 3 && !end.IsZero() && time.Until(end) < pause+reserve {
 		return errCrowded
 	}
 	if contend.Sleep(ctx, pause) != nil {

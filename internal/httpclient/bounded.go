@@ -9,11 +9,19 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/dlock/dlock/internal/retry"
 )
 
-// Overdue is the time after which a request without an answer may never get one. It is shorter than the time between two
-// tries to renew a lease of the default length.
-const Overdue = 1500 * time.Millisecond
+// UsuallyOverdue is the time after which a request to a quick server may never get an answer. It is shorter than the time
+// between two tries to renew a lease of the default length.
+const UsuallyOverdue = 1500 * time.Millisecond
+
+// Overdue returns when a request to the server at address is overdue: after the usual time, or later if its answers have
+// been slow. That is before the attempt times out, so that the next one can avoid what hangs.
+func Overdue(address string, usual time.Duration) time.Duration {
+	return max(usual, retry.Timeout(address, 0)/4*3)
+}
 
 // Pool sends requests over connections that it keeps open.
 type Pool interface {
@@ -32,8 +40,11 @@ func Bounded(t *http.Transport, n int) Pool {
 
 type watchKey struct{}
 
-// Watch returns a context for a request that waits on the server. Bounded neither counts it nor takes it for overdue.
+// Watch returns a context for a request that waits on the server. Bounded neither counts it nor takes it for overdue,
+// and its delay is no answer time.
 func Watch(ctx context.Context) context.Context { return context.WithValue(ctx, watchKey{}, true) }
+
+func isWatch(ctx context.Context) bool { return ctx.Value(watchKey{}) != nil }
 
 type bounded struct {
 	*http.Transport
@@ -53,7 +64,7 @@ type call struct {
 
 // RoundTrip implements http.RoundTripper.
 func (b *bounded) RoundTrip(req *http.Request) (*http.Response, error) {
-	if req.Context().Value(watchKey{}) != nil {
+	if isWatch(req.Context()) {
 		return b.send(req)
 	}
 	select {
@@ -66,7 +77,8 @@ func (b *bounded) RoundTrip(req *http.Request) (*http.Response, error) {
 	}
 	ctx, cancel := context.WithCancel(req.Context())
 	c := &call{cancel: cancel}
-	timer := time.AfterFunc(Overdue, func() { b.setAside(c) })
+	overdue := Overdue(req.URL.Host, UsuallyOverdue)
+	timer := time.AfterFunc(overdue, func() { b.setAside(c) })
 	end := sync.OnceFunc(func() { b.end(c, timer) })
 	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { c.connected.Store(true) }}
 	sent := time.Now()
@@ -75,7 +87,7 @@ func (b *bounded) RoundTrip(req *http.Request) (*http.Response, error) {
 		end()
 		return nil, err
 	}
-	if time.Since(sent) > Overdue {
+	if time.Since(sent) > overdue {
 		b.stale.Store(false) // the network is only slow, and a new connection would take long
 	}
 	resp.Body = &body{resp.Body, end}

@@ -75,7 +75,7 @@ func TestConnectionsAreBounded(t *testing.T) {
 			t.Errorf("%d connections to a server that answers, want 4", n.most)
 		}
 		n.change(func() { n.silent = true })
-		ctx, cancel := context.WithTimeout(t.Context(), 10*Overdue+time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), 10*UsuallyOverdue+time.Second)
 		defer cancel()
 		sendAll(ctx, c, 100)
 		if synctest.Wait(); n.most != 12 {

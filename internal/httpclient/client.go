@@ -1,5 +1,5 @@
 // Package httpclient has what all lock services with an HTTP interface share: connections, errors, and credentials that
-// are slow to get. Package contend repeats failed requests.
+// are slow to get. Package retry repeats failed requests.
 package httpclient
 
 import (
@@ -49,8 +49,8 @@ func NewTransport(o Options) *http.Transport {
 	return t
 }
 
-// New returns a client that obeys Retry-After and Repeatable. It follows no redirect: a write would be repeated as a GET,
-// whose success proves nothing.
+// New returns a client that obeys Retry-After and Repeatable, and reports its round trips to package retry. It follows no
+// redirect: a write would be repeated as a GET, whose success proves nothing.
 func New(transport http.RoundTripper) *http.Client {
 	return &http.Client{
 		Transport:     &roundTripper{next: transport},
@@ -116,11 +116,11 @@ func retryAfter(h http.Header) time.Duration {
 func (t *roundTripper) send(req *http.Request) (*http.Response, error) {
 	ctx := req.Context()
 	if req.Method != http.MethodGet && ctx.Value(repeatableKey{}) == nil || req.Body != nil && req.GetBody == nil {
-		return t.next.RoundTrip(req)
+		return sendReported(t.next, req)
 	}
 	var reused atomic.Bool
 	trace := &httptrace.ClientTrace{GotConn: func(c httptrace.GotConnInfo) { reused.Store(c.Reused) }}
-	resp, err := t.next.RoundTrip(req.WithContext(httptrace.WithClientTrace(ctx, trace)))
+	resp, err := sendReported(t.next, req.WithContext(httptrace.WithClientTrace(ctx, trace)))
 	if !reused.Load() || !Closed(err) {
 		return resp, err
 	}

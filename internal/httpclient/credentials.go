@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 const (
@@ -98,6 +99,7 @@ func (c *Credentials[T]) Prepare(ctx context.Context, tell func(error)) error {
 	defer cancel()
 	_, err := c.Get(soon)
 	if backend.Retryable(err) && soon.Err() != nil {
+		retry.Allow(ctx, backend.LoginLimit)
 		waiting := backend.Failures{Tell: tell}
 		_ = waiting.Add(err)
 		defer waiting.End()
