@@ -80,6 +80,9 @@ func (r *Relay) Hole() { r.give(order{hole: true}) }
 // Delay delays data by d on each way.
 func (r *Relay) Delay(d time.Duration) { r.give(order{delay: [2]time.Duration{d, d}}) }
 
+// DelayReplies delays what the server sends by d, as if it were overloaded.
+func (r *Relay) DelayReplies(d time.Duration) { r.give(order{delay: [2]time.Duration{Replies: d}}) }
+
 // Distance imitates a network with this round-trip time. A new connection also costs a round trip, as in TCP.
 func (r *Relay) Distance(roundTrip time.Duration) {
 	r.give(order{delay: [2]time.Duration{roundTrip / 2, roundTrip / 2}, dial: roundTrip})

@@ -183,7 +183,11 @@ func TestDelayAndSlow(t *testing.T) {
 	addr, _ := echo(t)
 	r := relay.New(t, addr)
 	c := dial(t, r.Addr())
-	for _, slow := range []func(){func() { r.Delay(100 * time.Millisecond) }, func() { r.Slow(1) }} {
+	for _, slow := range []func(){
+		func() { r.Delay(100 * time.Millisecond) },
+		func() { r.DelayReplies(200 * time.Millisecond) },
+		func() { r.Slow(1) },
+	} {
 		slow()
 		start, text := time.Now(), string(make([]byte, 150))
 		say(t, c, text)
