@@ -13,14 +13,19 @@ import (
 	"github.com/dlock/dlock/backend/backendtest/relay"
 )
 
-// fault is what happens at one request. Except with SIGTERM, its connection passes nothing after that.
+// fault is what happens at one request. Except with SIGTERM or a slow server, its connection passes nothing after that.
 type fault struct {
 	name    string
 	signal  syscall.Signal // that the victim gets first
 	applied bool           // the server gets the request
 	late    bool           // the server gets it when the victim has ended
 	reset   bool           // otherwise the connection stays open
+	slow    bool           // its answer and all later ones take slowAnswer, also on other connections
 }
+
+const slowAnswer = 1200 * time.Millisecond
+
+var slow = fault{name: "slow", slow: true}
 
 var faults = []fault{
 	{name: "drop", reset: true},
@@ -31,6 +36,7 @@ var faults = []fault{
 	{name: "kill", signal: syscall.SIGKILL, reset: true},
 	{name: "kill-after", signal: syscall.SIGKILL, applied: true, reset: true},
 	{name: "term", signal: syscall.SIGTERM},
+	slow,
 }
 
 // harmless reports whether dlock must behave as if nothing had happened.
@@ -86,7 +92,7 @@ func (in *injector) listen() string {
 			start := string(request.Data[:min(len(request.Data), 200)])
 			in.note("  request %d: %s", n, strings.Join(readable.FindAllString(start, -1), " "))
 			if n == in.at {
-				in.strike(request)
+				in.strike(r, request)
 			}
 		})
 		url = strings.Replace(url, addr, r.Addr(), 1)
@@ -94,7 +100,7 @@ func (in *injector) listen() string {
 	return url
 }
 
-func (in *injector) strike(request relay.Request) {
+func (in *injector) strike(r *relay.Relay, request relay.Request) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	if in.process == nil {
@@ -107,6 +113,10 @@ func (in *injector) strike(request relay.Request) {
 		time.Sleep(50 * time.Millisecond)            // so that the signal arrives before the reply
 	}
 	if in.signal == syscall.SIGTERM {
+		return
+	}
+	if in.slow {
+		r.DelayReplies(slowAnswer)
 		return
 	}
 	request.Silence()

@@ -36,6 +36,12 @@ var scenarios = map[string]scenario{
 	"forget":          forget,
 }
 
+// slowScenarios meet only a slow server.
+var slowScenarios = map[string]scenario{
+	"long-job": longJob,
+	"step":     step,
+}
+
 const (
 	exitBusy       = 75
 	exitLost       = 76
@@ -221,6 +227,9 @@ func acquire(p *point) {
 // acquireNoWait may give up on a silent service, but must then hold nothing.
 func acquireNoWait(p *point) {
 	a := p.victim("acquire", "--no-wait", "--sequence", "7", "job")
+	if p.slow {
+		p.expectCode(a, 0)
+	}
 	p.releaseAcquired(a)
 	p.expectFree()
 	if a.code == 0 {
@@ -244,6 +253,24 @@ func release(p *point) {
 	}
 	p.expectCode(p.victimThen(nextHolder, "release", "job", token), 0)
 	p.expectHeld()
+}
+
+// longJob outlasts its first lease, so it depends on slow renewals. The run that only counts the requests needn't.
+func longJob(p *point) {
+	work := "true"
+	if p.slow {
+		work = "sleep 30"
+	}
+	p.expectRun(p.victim("run", "job", "-c", job(work, 0)), 0)
+	p.expectFree()
+}
+
+func step(p *point) {
+	token := p.must("holder", 0, "acquire", "--ttl", "5m", "job")
+	p.expectRun(p.victim("run", "--token", token, "job", "-c", succeeds), 0)
+	p.expectHeld()
+	p.must("holder", 0, "release", "job", token)
+	p.expectFree()
 }
 
 // also takes a second lock, whose failed periodic job it must not hide.

@@ -65,7 +65,10 @@ func (s *sweep) run(t *testing.T) {
 	s.judge(t, func(p *point) { p.must("first", 0, "run", "--wait", "1m", "job", "--", "true") }, fault{}, 0)
 	var all sync.WaitGroup
 	for name, play := range scenarios {
-		all.Go(func() { t.Run(name, func(t *testing.T) { s.runScenario(t, play) }) })
+		all.Go(func() { t.Run(name, func(t *testing.T) { s.runScenario(t, play, faults...) }) })
+	}
+	for name, play := range slowScenarios {
+		all.Go(func() { t.Run(name, func(t *testing.T) { s.runScenario(t, play, slow) }) })
 	}
 	all.Wait()
 	fmt.Printf("%s: %d points, %d wrong, %d failed only once, %d not reached\n",
@@ -76,7 +79,7 @@ func (s *sweep) run(t *testing.T) {
 }
 
 // runScenario counts the victim's requests in a run without a fault, and then tries each fault at each of them.
-func (s *sweep) runScenario(t *testing.T, play scenario) {
+func (s *sweep) runScenario(t *testing.T, play scenario, faults ...fault) {
 	requests := s.judge(t, play, fault{}, 0).requests.Load()
 	if t.Failed() {
 		return
