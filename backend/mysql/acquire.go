@@ -14,8 +14,8 @@ import (
 	"github.com/dlock/dlock/internal/boottime"
 )
 
-// collisionLimit is how long Try asks again because other clients are at the same row. After that
-// the lock counts as busy.
+// collisionLimit is how long Try asks again because other clients are at the same row. After that, and after
+// the time for several answers of a slow server, the lock counts as busy.
 const collisionLimit = time.Second
 
 // acquisition is the contend.Driver of this service.
@@ -113,7 +113,7 @@ func (a *acquisition) tryUntilAlone(ctx context.Context) (backend.Hold, error) {
 	for began := a.b.clock(); ; {
 		hold, err := a.tryOnce(ctx)
 		switch {
-		case rowIsLocked(err), collided(err) && a.b.clock().Sub(began) > collisionLimit:
+		case rowIsLocked(err), collided(err) && a.b.clock().Sub(began) > max(collisionLimit, 4*a.b.patience(0)):
 			return nil, a.othersAtRow(ctx, err)
 		case !collided(err):
 			return hold, err

@@ -44,8 +44,8 @@ func (b *Backend) check(ctx context.Context) ([]backend.Check, error) {
 	return []backend.Check{
 		checkWritable(global), checkDurability(global), b.checkCluster(global), s.checkReplica(ctx), s.checkFailover(ctx),
 		checkDatabase(v.number(1)), s.checkColumns(ctx),
-		checkSession(own, "session", ""), checkSession(own, "wait_timeout", "wait_timeout"),
-		checkSession(own, "lock wait", "innodb_lock_wait", "lock_wait", "idle_"), checkSession(own, "isolation", "tx_", "transaction_"),
+		s.checkSession(own, "session", ""), s.checkSession(own, "wait_timeout", "wait_timeout"),
+		s.checkSession(own, "lock wait", "innodb_lock_wait", "lock_wait", "idle_"), s.checkSession(own, "isolation", "tx_", "transaction_"),
 		checkConnections(own),
 		backend.ClockCheck(time.UnixMicro(v.number(0)), time.Now()),
 	}, nil
@@ -62,18 +62,20 @@ func (v settings) number(name string) int {
 	return n
 }
 
-// wanted are the variables that each connection sets. A server has only some of them.
-var wanted = []struct{ name, value string }{
-	{"wait_timeout", fmt.Sprint(int(idleLimit.Seconds()))}, {"innodb_lock_wait_timeout", "1"}, {"lock_wait_timeout", "1"},
-	{"tx_isolation", "read-committed"}, {"transaction_isolation", "read-committed"},
-	{"idle_transaction_timeout", "0"}, {"idle_readonly_transaction_timeout", "0"}, {"idle_write_transaction_timeout", "0"},
+// wanted returns the variables that the connection has set. A server has only some of them.
+func (s *session) wanted() []struct{ name, value string } {
+	return []struct{ name, value string }{
+		{"wait_timeout", fmt.Sprint(int(s.idleLimit.Seconds()))}, {"innodb_lock_wait_timeout", "1"}, {"lock_wait_timeout", "1"},
+		{"tx_isolation", "read-committed"}, {"transaction_isolation", "read-committed"},
+		{"idle_transaction_timeout", "0"}, {"idle_readonly_transaction_timeout", "0"}, {"idle_write_transaction_timeout", "0"},
+	}
 }
 
 // variables returns the variables that the checks use.
 func (s *session) variables(ctx context.Context, scope string) (settings, error) {
 	names := "'read_only', 'super_read_only', 'innodb_read_only', 'innodb_flush_log_at_trx_commit', 'wsrep_on', 'max_connections', 'max_user_connections', " +
 		"'group_replication_group_name', 'group_replication_single_primary_mode'"
-	for _, w := range wanted {
+	for _, w := range s.wanted() {
 		names += ", '" + w.name + "'"
 	}
 	rows, err := s.query(ctx, "SHOW "+scope+" VARIABLES WHERE Variable_name IN ("+names+")")
@@ -167,8 +169,8 @@ func (s *session) checkColumns(ctx context.Context) backend.Check {
 }
 
 // checkSession checks that the connection has the settings that dlock asked for, of those whose names have these prefixes.
-func checkSession(own settings, check string, prefixes ...string) backend.Check {
-	for _, w := range wanted {
+func (s *session) checkSession(own settings, check string, prefixes ...string) backend.Check {
+	for _, w := range s.wanted() {
 		chosen := slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(w.name, p) })
 		if got := cmp.Or(own[w.name], w.value); chosen && got != w.value {
 			return backend.Problem(check, backend.Fail, "use the server itself, not a proxy",

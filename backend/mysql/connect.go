@@ -10,31 +10,27 @@ import (
 	"net"
 	"strconv"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/go-sql-driver/mysql"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/internal/dial"
+	"github.com/dlock/dlock/backend/internal/sqlcommon"
 	"github.com/dlock/dlock/internal/passwd"
+	"github.com/dlock/dlock/internal/retry"
 )
 
-// idleLimit is how long the server keeps a silent connection, unless a holder asks for more. If a
+// idleLimit is how long the server keeps a silent connection, unless it is slow or a holder asks for more. If a
 // waiter loses its network and then gets the queue lock, the other waiters wait this long.
 const idleLimit = 3 * time.Second
-
-// keepAlive detects within 30 seconds that the server's host is gone.
-var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 10 * time.Second, Interval: 5 * time.Second, Count: 4}
 
 type connKey struct{}
 
 // dialServer connects, and stores the connection in the *serverConn of the context.
 func dialServer(ctx context.Context, network, addr string) (net.Conn, error) {
 	c := ctx.Value(connKey{}).(*serverConn)
-	d := dial.Dialer{KeepAliveConfig: keepAlive}
 	var err error
-	if c.Conn, err = d.DialContext(ctx, network, addr); err != nil {
+	if c.Conn, err = sqlcommon.Dial(ctx, network, addr); err != nil {
 		return nil, err
 	}
 	return c, nil
@@ -97,6 +93,9 @@ func (b *Backend) logIn(ctx context.Context, config *mysql.Config) (*session, er
 	if err == nil {
 		s.conn, err = connector.Connect(context.WithValue(ctx, connKey{}, s.net))
 	}
+	if err == nil {
+		s.net.LoggedIn()
+	}
 	return s, err
 }
 
@@ -118,12 +117,18 @@ func (s *session) setUp(ctx context.Context) error {
 		return s.b.refuse(backend.ErrUnavailable, fmt.Sprintf("%%s is version %d.%d. dlock needs MySQL 8.0 or MariaDB 10.6", v.major, v.minor))
 	}
 	s.returning = v.mariadb
-	row, err := s.one(ctx, v.settings()+"; SELECT CONNECTION_ID(), CONCAT_WS(' ', @@hostname, @@port, @@server_id)")
+	s.idleLimit = s.b.patience(idleLimit).Round(time.Second) // the server is idle while an answer and the next request travel
+	row, err := s.one(ctx, v.settings(s.idleLimit)+"; SELECT CONNECTION_ID(), CONCAT_WS(' ', @@hostname, @@port, @@server_id)")
 	if err != nil {
 		return err
 	}
 	s.direct, s.server = uint32(row.unsigned(0)) == s.net.id, row.text(1)
 	return nil
+}
+
+// patience returns the usual time for one answer, or a longer one if the server has been slow.
+func (b *Backend) patience(usual time.Duration) time.Duration {
+	return retry.Timeout(b.opts.server(), usual)
 }
 
 // usable reports whether the connection is of use for another request. It accepts nil.
@@ -137,7 +142,7 @@ func (s *session) works(ctx context.Context) bool {
 // serverConn is a network connection that reads the server's version and the connection ID from
 // the first packet. The client library does not tell them.
 type serverConn struct {
-	net.Conn
+	*sqlcommon.Conn
 	greeting []byte
 	version  string
 	id       uint32
@@ -164,11 +169,6 @@ func (c *serverConn) parseGreeting() {
 	if found && len(rest) >= 4 {
 		c.version, c.id, c.greeting = version, binary.LittleEndian.Uint32([]byte(rest)), nil
 	}
-}
-
-// SyscallConn lets the client library see whether the server has closed the connection.
-func (c *serverConn) SyscallConn() (syscall.RawConn, error) {
-	return c.Conn.(syscall.Conn).SyscallConn()
 }
 
 // version is the version of a server.
@@ -200,12 +200,12 @@ func (v version) tooOld() bool {
 }
 
 // settings returns the statement that makes a connection independent of the server's defaults.
-func (v version) settings() string {
+func (v version) settings(idle time.Duration) string {
 	own := "transaction_isolation = 'READ-COMMITTED', max_execution_time = 0"
 	if v.mariadb {
 		own = "tx_isolation = 'READ-COMMITTED', max_statement_time = 0, idle_transaction_timeout = 0, " +
 			"idle_readonly_transaction_timeout = 0, idle_write_transaction_timeout = 0"
 	}
 	return fmt.Sprintf("SET sql_mode = 'STRICT_ALL_TABLES,NO_ENGINE_SUBSTITUTION', autocommit = 1, completion_type = 0, "+
-		"wait_timeout = %d, innodb_lock_wait_timeout = 1, lock_wait_timeout = 1, %s", int(idleLimit.Seconds()), own)
+		"wait_timeout = %d, innodb_lock_wait_timeout = 1, lock_wait_timeout = 1, %s", int(idle.Seconds()), own)
 }

@@ -7,11 +7,10 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 const (
-	statementLimit = 3 * time.Second // for work beside the requests of the caller
-
 	// A row that nobody has used for this long is deleted, with its last run. So it is longer than
 	// a year.
 	sweepAge   = 400 * 24 * time.Hour
@@ -20,7 +19,7 @@ const (
 
 // maintain warns of a server that makes locks weaker, and deletes old rows.
 func (b *Backend) maintain() {
-	ctx, cancel := context.WithTimeout(context.Background(), statementLimit)
+	ctx, cancel := retry.WithTimeout(context.Background(), retry.LongTimeout)
 	defer cancel()
 	// If this fails, another process does it.
 	_ = b.with(ctx, func(ctx context.Context, s *session) error {

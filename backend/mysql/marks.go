@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/internal/boottime"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 const (
@@ -136,7 +137,7 @@ type markConn struct {
 
 // update takes and releases named locks. With ping, it also checks that the server is still the primary.
 func (c *markConn) update(take, release []string, ping bool) (err error) {
-	ctx, cancel := context.WithTimeout(context.Background(), statementLimit)
+	ctx, cancel := retry.WithTimeout(context.Background(), retry.LongTimeout)
 	defer cancel()
 	if c.s == nil && len(take) > 0 {
 		c.s, err = c.b.connect(ctx)

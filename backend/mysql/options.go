@@ -211,11 +211,14 @@ func (o *Options) setMode(options map[string]string) error {
 func (b *Backend) Locate(name string) []backend.Location {
 	o := b.opts
 	return []backend.Location{
-		{What: "server", Value: cmp.Or(o.Socket, o.Addr), Source: cmp.Or(o.serverFrom, "URL")},
+		{What: "server", Value: o.server(), Source: cmp.Or(o.serverFrom, "URL")},
 		{What: "database", Value: o.Database, Source: cmp.Or(o.databaseFrom, "URL")},
 		{What: "key", Value: fmt.Sprintf("%s (%q, %q)", table, o.Namespace, name), Source: "namespace and name"},
 	}
 }
+
+// server returns the path of the socket, or host:port.
+func (o *Options) server() string { return cmp.Or(o.Socket, o.Addr) }
 
 // address returns the URL without secrets.
 func (o *Options) address() string {

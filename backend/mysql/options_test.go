@@ -68,7 +68,7 @@ func TestSpellings(t *testing.T) {
 		"8.0.36":                {"transaction_isolation", "max_execution_time"},
 		"5.5.5-10.11.6-MariaDB": {"tx_isolation", "max_statement_time"},
 	} {
-		set := parseVersion(version).settings()
+		set := parseVersion(version).settings(idleLimit)
 		for _, w := range want {
 			if !strings.Contains(set, ", "+w+" = ") {
 				t.Errorf("%s: %s is not in %s", version, w, set)

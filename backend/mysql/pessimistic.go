@@ -10,6 +10,7 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/contend"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 // transaction is a lock in mode=pessimistic: an open transaction keeps the row locked. Before that,
@@ -96,7 +97,10 @@ func (t *transaction) keep(ctx context.Context) {
 		}
 		next := lease
 		next.Sent = t.b.clock()
-		err := t.ping(lease.TTL - next.Sent.Sub(lease.Sent))
+		// The lock is lost with the connection, so a ping waits until the lease ends.
+		pingCtx, cancel := context.WithTimeout(context.Background(), lease.TTL-next.Sent.Sub(lease.Sent))
+		err := t.ping(pingCtx)
+		cancel()
 		if err == nil {
 			lease = next
 		}
@@ -111,11 +115,8 @@ func (t *transaction) keep(ctx context.Context) {
 	}
 }
 
-// ping asks whether the connection is still the same, and whether the lock was revoked or has vanished. It
-// waits until the lease ends, since the lock is lost with the connection.
-func (t *transaction) ping(left time.Duration) error {
-	ctx, cancel := context.WithTimeout(context.Background(), left)
-	defer cancel()
+// ping asks whether the connection is still the same, and whether the lock was revoked or has vanished.
+func (t *transaction) ping(ctx context.Context) error {
 	v, err := t.s.one(ctx, "SELECT CONNECTION_ID(), (SELECT token FROM "+table+byKey+"), (SELECT holders FROM "+table+byKey+"), "+writable,
 		t.lock.ns, t.lock.name, revokedNS, t.holder.Token)
 	if err == nil {
@@ -160,6 +161,7 @@ func (t *transaction) Renew(ctx context.Context) (backend.Lease, error) {
 	answer := make(chan renewal, 1)
 	select {
 	case t.renewals <- answer:
+		retry.Allow(ctx, 2*t.b.patience(0)) // a ping has two statements
 	case <-t.stopped:
 		return backend.Lease{}, cmp.Or(t.err, backend.ErrLost)
 	case <-ctx.Done():
@@ -194,7 +196,9 @@ func (t *transaction) Detach(ctx context.Context, left time.Duration, ran *backe
 		<-t.stopped
 	}
 	if left > 0 && t.err == nil {
-		t.err = t.ping(statementLimit) // it may have been revoked since the last one
+		pingCtx, cancel := retry.WithTimeout(ctx, retry.LockTimeout)
+		t.err = t.ping(pingCtx) // it may have been revoked since the last one
+		cancel()
 	}
 	if errors.Is(t.err, backend.ErrRevoked) {
 		left = 0
@@ -221,7 +225,7 @@ func (t *transaction) Detach(ctx context.Context, left time.Duration, ran *backe
 func (t *transaction) commit(ctx context.Context, left time.Duration, ran *backend.Result) error {
 	freed, err := t.freeRow(ctx, t.s, left, ran)
 	if err == nil {
-		_, err = t.s.exec(ctx, fmt.Sprintf("SET autocommit = 1, wait_timeout = %d", int(idleLimit.Seconds())))
+		_, err = t.s.exec(ctx, fmt.Sprintf("SET autocommit = 1, wait_timeout = %d", int(t.s.idleLimit.Seconds())))
 	}
 	if err == nil && !freed {
 		err = t.leave(ctx, t.s, left, ran)

@@ -4,10 +4,10 @@ import (
 	"context"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/dlock/dlock/backend/internal/sqlcommon"
 	"github.com/dlock/dlock/internal/boottime"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 // maxIdle limits the connections that are kept for later requests.
@@ -65,7 +65,7 @@ func (b *Backend) run(ctx context.Context, d demand, do request, keep func(*sess
 // server may be about to close.
 func (b *Backend) session(ctx context.Context, d demand) (*session, error) {
 	for s := b.takeIdle(d); s != nil; s = b.takeIdle(d) {
-		if s.opened >= d.openedAfter && b.clock().Sub(s.parkedAt) < idleLimit/2 && s.works(ctx) {
+		if s.opened >= d.openedAfter && b.clock().Sub(s.parkedAt) < s.idleLimit/2 && s.works(ctx) {
 			return s, nil
 		}
 		s.close()
@@ -102,7 +102,7 @@ func (b *Backend) park(s *session) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.idle = append(p.idle, s)
-	for len(p.idle) > 0 && (p.closed || len(p.idle) > maxIdle || s.parkedAt.Sub(p.idle[0].parkedAt) > idleLimit) {
+	for len(p.idle) > 0 && (p.closed || len(p.idle) > maxIdle || s.parkedAt.Sub(p.idle[0].parkedAt) > p.idle[0].idleLimit) {
 		p.idle[0].close()
 		p.idle = p.idle[1:]
 	}
@@ -122,7 +122,7 @@ func (b *Backend) pingIdle() {
 	if s == nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	ctx, cancel := retry.WithTimeout(context.Background(), retry.ShortTimeout)
 	defer cancel()
 	_, _ = s.exec(ctx, "DO 1") // park closes a connection that has failed
 	b.park(s)

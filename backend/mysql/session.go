@@ -8,11 +8,13 @@ import (
 	"io"
 	"slices"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/internal/boottime"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 // session is one connection, which one goroutine uses at a time. It never reconnects, since the
@@ -28,7 +30,8 @@ type session struct {
 	hasAliveLock bool             // of the hold that it belongs to
 	returning    bool             // the server knows INSERT … RETURNING, which saves a statement
 	hasQueueLock bool             // its request is the first in the queue
-	stays        bool             // the server keeps it for longer than idleLimit
+	idleLimit    time.Duration    // how long the server keeps it without a request
+	stays        bool             // the server keeps it for longer than that
 	broken       bool             // its last statement may still run, or it was closed
 	blocked      atomic.Bool      // its statement was interrupted since the table is locked, see interruptIfBlocked
 	opened       boottime.Instant // just before it was opened
@@ -43,7 +46,9 @@ type result struct {
 
 // exec runs a statement without rows.
 func (s *session) exec(ctx context.Context, statement string, args ...any) (result, error) {
+	sent := retry.Sent(ctx, s.b.opts.server())
 	r, err := s.conn.(driver.ExecerContext).ExecContext(ctx, statement, named(args))
+	report(sent, statement, err)
 	if err != nil {
 		return result{}, s.failed(err)
 	}
@@ -53,13 +58,14 @@ func (s *session) exec(ctx context.Context, statement string, args ...any) (resu
 }
 
 // query runs one or more statements, and returns all their rows.
-func (s *session) query(ctx context.Context, statement string, args ...any) ([]values, error) {
+func (s *session) query(ctx context.Context, statement string, args ...any) (all []values, err error) {
+	sent := retry.Sent(ctx, s.b.opts.server())
+	defer func() { report(sent, statement, err) }()
 	rows, err := s.conn.(driver.QueryerContext).QueryContext(ctx, statement, named(args))
 	if err != nil {
 		return nil, s.failed(err)
 	}
 	defer rows.Close()
-	var all []values
 	for {
 		row := make(values, len(rows.Columns()))
 		err := rows.Next(row)
@@ -81,6 +87,17 @@ func (s *session) query(ctx context.Context, statement string, args ...any) ([]v
 		default:
 			return nil, s.failed(err)
 		}
+	}
+}
+
+// report tells package retry how a statement has ended.
+func report(sent retry.Request, statement string, err error) {
+	switch {
+	case err != nil && number(err) == 0: // no answer
+	case strings.HasPrefix(statement, waitStart), rowIsLocked(err): // the server has waited on purpose
+		sent.Progressed()
+	default:
+		sent.Answered()
 	}
 }
 

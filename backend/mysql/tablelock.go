@@ -17,7 +17,7 @@ const explainLimit = 500 * time.Millisecond
 // not exist is locked too, then it is the whole table, maybe by the command that runs.
 func (b *Backend) explainLock(ctx context.Context, err error) error {
 	probe := b.with(ctx, func(ctx context.Context, s *session) error {
-		ctx, cancel := context.WithTimeout(ctx, explainLimit)
+		ctx, cancel := retry.WithTimeout(ctx, explainLimit)
 		defer cancel()
 		_, err := s.query(ctx, "SELECT version FROM "+table+byKey+" FOR UPDATE NOWAIT", revokedNS, "")
 		return err
@@ -41,12 +41,12 @@ const blockedAfter = 250 * time.Millisecond
 // would lose its connection, and never learn the cause. So a second connection interrupts a statement that waits for a
 // table. The returned function ends this, and reports whether it happened.
 func (s *session) interruptIfBlocked(ctx context.Context) (stop func() bool) {
-	if deadline, ok := retry.Deadline(ctx); !ok || time.Until(deadline) > statementLimit {
+	if deadline, ok := retry.Deadline(ctx); !ok || time.Until(deadline) > retry.LockTimeout {
 		return func() bool { return false }
 	}
-	ctx, cancel := context.WithCancel(ctx)
+	ctx, cancel := context.WithCancel(retry.Aside(ctx))
 	id, done := s.serverID(), make(chan struct{})
-	timer := time.AfterFunc(blockedAfter, func() {
+	timer := time.AfterFunc(s.b.patience(blockedAfter), func() {
 		defer close(done)
 		_ = s.b.with(ctx, func(ctx context.Context, other *session) error { // if this fails, the request runs out of time
 			if !other.sees(s) {
@@ -112,7 +112,7 @@ func (w *tableWatch) needed(b *Backend, c statementCounts) bool {
 }
 
 func (w *tableWatch) probe(b *Backend) {
-	ctx, cancel := context.WithTimeout(context.Background(), statementLimit)
+	ctx, cancel := retry.WithTimeout(context.Background(), retry.LongTimeout)
 	defer cancel()
 	err := b.with(ctx, func(ctx context.Context, s *session) error {
 		_, err := s.query(ctx, "SELECT version FROM "+table+byKey, revokedNS, "")

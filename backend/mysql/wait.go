@@ -12,6 +12,7 @@ import (
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/backend/record"
+	"github.com/dlock/dlock/internal/retry"
 	"github.com/dlock/dlock/internal/text"
 )
 
@@ -146,7 +147,7 @@ func (s *session) watch(ctx context.Context, every time.Duration) (stop func()) 
 
 // knows reports whether the address still leads to the server of a connection, and whether that server has the connection.
 func (b *Backend) knows(ctx context.Context, id uint64, server string) (known bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, statementLimit)
+	ctx, cancel := retry.WithTimeout(retry.Aside(ctx), retry.LongTimeout)
 	defer cancel()
 	err = b.with(ctx, func(ctx context.Context, s *session) error {
 		p, err := s.process(ctx, id)

@@ -12,6 +12,7 @@ import (
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/internal/held"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 // With ?advisory=hashtext, a holder also has the advisory lock hashtext(name), which many SQL and
@@ -46,7 +47,7 @@ func (b *Backend) acquireBoth(ctx context.Context, req backend.Request) (backend
 	if err := b.Limits().Check(req); err != nil {
 		return nil, err
 	}
-	first, cancel := context.WithTimeout(ctx, 3*time.Second)
+	first, cancel := retry.WithTimeout(ctx, retry.LockTimeout)
 	err := b.with(first, func(ctx context.Context, s *session) error { return s.refusePooler(ctx) })
 	cancel()
 	if err != nil && !backend.Retryable(err) { // the engine repeats the others
@@ -92,7 +93,7 @@ func (b *Backend) addAdvisory(ctx context.Context, req backend.Request, lock *he
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer context.AfterFunc(lock.Context(), func() { cancel(context.Cause(lock.Context())) })()
-	l := &advisoryLock{b: b, conn: b.joinAdvisory(), name: req.Name, left: make(chan struct{})}
+	l := &advisoryLock{b: b, conn: b.joinAdvisory(ctx), name: req.Name, left: make(chan struct{})}
 	if req.Mode.Kind != backend.Exclusive {
 		l.suffix = "_shared"
 	}
@@ -103,7 +104,7 @@ func (b *Backend) addAdvisory(ctx context.Context, req backend.Request, lock *he
 		err = lock.Stop()
 	}
 	if err != nil {
-		l.release()
+		l.release(ctx)
 		l.leave()
 		return nil, err
 	}
@@ -186,10 +187,10 @@ func (l *advisoryLock) wait(ctx context.Context, s *session) error {
 }
 
 // release starts to release the lock, if the session has it. That goes on whether or not the caller waits for the result.
-func (l *advisoryLock) release() <-chan error {
+func (l *advisoryLock) release(ctx context.Context) <-chan error {
 	result := make(chan error, 1)
 	go func() {
-		result <- l.conn.do(context.Background(), func(ctx context.Context, s *session) error {
+		result <- l.conn.do(context.WithoutCancel(ctx), func(ctx context.Context, s *session) error {
 			if !l.held {
 				return nil
 			}
@@ -250,9 +251,6 @@ func (h *advisoryHold) watch() {
 	}
 }
 
-// unlockLimit leaves time to release the row if the connection with the advisory lock hangs.
-const unlockLimit = 3 * time.Second
-
 // Release releases both locks.
 func (h *advisoryHold) Release(ctx context.Context, ran *backend.Result) error {
 	return h.Detach(ctx, 0, ran)
@@ -261,11 +259,11 @@ func (h *advisoryHold) Release(ctx context.Context, ran *backend.Result) error {
 // Detach implements backend.Detacher, but the advisory lock cannot outlast its session. It is released first, since the
 // next dlock must find both locks free.
 func (h *advisoryHold) Detach(ctx context.Context, left time.Duration, ran *backend.Result) error {
-	unlock, cancel := context.WithTimeout(ctx, unlockLimit)
+	unlock, cancel := retry.WithTimeout(ctx, retry.LockTimeout) // leaves time to release the row if the connection hangs
 	defer cancel()
 	var err error
 	select {
-	case err = <-h.advisory.release():
+	case err = <-h.advisory.release(unlock):
 	case <-unlock.Done():
 		err = h.advisory.b.translate(unlock.Err())
 	}

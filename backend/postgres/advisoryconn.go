@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+
+	"github.com/dlock/dlock/internal/retry"
 )
 
 // maxAdvisoryConns limits the connections for advisory locks. Further locks share them.
@@ -26,14 +28,15 @@ type advisoryConn struct {
 	err   error         // why it has ended; read it after ended
 }
 
-// joinAdvisory returns a new connection, or the one with the fewest users. Call leaveAdvisory afterwards.
-func (b *Backend) joinAdvisory() *advisoryConn {
+// joinAdvisory returns a new connection, or the one with the fewest users. The login counts as progress under ctx.
+// Call leaveAdvisory afterwards.
+func (b *Backend) joinAdvisory(ctx context.Context) *advisoryConn {
 	all := &b.advisory
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	all.list = slices.DeleteFunc(all.list, func(c *advisoryConn) bool { return c.users.Load() == 0 || c.hasEnded() })
 	if len(all.list) < maxAdvisoryConns {
-		ctx, cancel := context.WithCancel(context.Background())
+		ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 		c := &advisoryConn{jobs: make(chan func(context.Context, *session)), close: cancel, ended: make(chan struct{})}
 		all.list = append(all.list, c)
 		go func() {
@@ -85,7 +88,7 @@ func (c *advisoryConn) serve(ctx context.Context, b *Backend) error {
 		case job := <-c.jobs:
 			cancel()
 			<-broke
-			job(ctx, s)
+			job(retry.Aside(ctx), s)
 		case err := <-broke:
 			cancel()
 			return b.translate(err)
@@ -97,8 +100,14 @@ func (c *advisoryConn) serve(ctx context.Context, b *Backend) error {
 // do runs job on the session. If ctx ends first, a job that has started goes on.
 func (c *advisoryConn) do(ctx context.Context, job func(context.Context, *session) error) error {
 	result := make(chan error, 1)
+	reported := func(connCtx context.Context, s *session) {
+		request := retry.Sent(ctx, s.server)
+		err := job(connCtx, s)
+		request.Progressed()
+		result <- err
+	}
 	select {
-	case c.jobs <- func(ctx context.Context, s *session) { result <- job(ctx, s) }:
+	case c.jobs <- reported:
 	case <-c.ended:
 		return c.err
 	case <-ctx.Done():

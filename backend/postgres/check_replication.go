@@ -9,6 +9,7 @@ import (
 	"github.com/lib/pq"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 // inspectStandbys needs no rights: every user sees that a standby is connected. Subscribers of logical replication do not count.
@@ -52,7 +53,7 @@ func (b *Backend) checkPrimaries(ctx context.Context) backend.Check {
 
 // describePrimary returns the server with its timeline, and the time of its start. Both are empty unless it accepts writes.
 func (b *Backend) describePrimary(ctx context.Context, host pq.ConfigMultihost) (server, start string) {
-	ctx, cancel := context.WithTimeout(ctx, replaceLimit)
+	ctx, cancel := retry.WithTimeout(ctx, retry.ShortTimeout)
 	defer cancel()
 	s, err := b.connectHost(ctx, host)
 	if err != nil {

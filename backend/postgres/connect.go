@@ -8,17 +8,13 @@ import (
 	"path/filepath"
 	"strconv"
 	"sync/atomic"
-	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/lib/pq"
 
+	"github.com/dlock/dlock/backend/internal/sqlcommon"
 	"github.com/dlock/dlock/internal/boottime"
-	"github.com/dlock/dlock/internal/dial"
 )
-
-// keepAlive finds out in half a minute that a host is gone.
-var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 10 * time.Second, Interval: 5 * time.Second, Count: 4}
 
 // connect makes a new session.
 func (b *Backend) connect(ctx context.Context) (s *session, err error) {
@@ -66,11 +62,12 @@ func (o Options) logIn(ctx context.Context, config pgconn.Config, host pq.Config
 		mode = pq.SSLModeDisable
 	}
 	try := func(config pgconn.Config, useTLS bool) (*pgconn.PgConn, error) {
-		raw, err := dial.Dialer{KeepAliveConfig: keepAlive}.DialContext(ctx, network, address)
+		raw, err := sqlcommon.Dial(ctx, network, address)
 		if err != nil {
 			return nil, err
 		}
-		conn := raw
+		defer raw.LoggedIn()
+		var conn net.Conn = raw
 		if useTLS {
 			if conn, err = o.startTLS(ctx, raw, host.Host); err != nil {
 				raw.Close()

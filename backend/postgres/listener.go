@@ -7,6 +7,8 @@ import (
 	"sync"
 
 	"github.com/lib/pq"
+
+	"github.com/dlock/dlock/internal/retry"
 )
 
 // listener lets all waiters of a process share one session. They take turns to read its notifications. A single waiter returns
@@ -145,7 +147,7 @@ func (s *session) listen(ctx context.Context) error {
 	if s.channel == "" {
 		statements = append(statements, prepareSwap)
 	}
-	ctx, cancel := context.WithTimeout(ctx, listenLimit)
+	ctx, cancel := retry.WithTimeout(ctx, retry.LongTimeout)
 	defer cancel()
 	s.channel, s.pooled = added[0], false
 	if err := s.exec(ctx, strings.Join(statements, "; ")); err != nil {

@@ -18,10 +18,9 @@ const (
 	// its lease while others use all connections of the server.
 	idleLimit = 5 * time.Second
 
-	replaceLimit = 2 * time.Second  // for a connection that replaces one that may still work
-	deniedPause  = 5 * time.Minute  // until the next such try if the server has refused the credentials
-	crowdedFor   = 10 * time.Second // how long the server counts as full after it has refused a connection
-	idleCheck    = 10 * time.Millisecond
+	deniedPause = 5 * time.Minute  // until the next try to replace a session, if the server has refused the credentials
+	crowdedFor  = 10 * time.Second // how long the server counts as full after it has refused a connection
+	idleCheck   = 10 * time.Millisecond
 
 	maxAbandoned = 4 // connections that wait for the answer to an abandoned request
 )
@@ -96,12 +95,8 @@ func (b *Backend) session(ctx context.Context, idle *session) (*session, error) 
 		return idle, nil
 	}
 	if !p.takesOver {
-		limit := replaceLimit
-		if deadline, ok := retry.Deadline(ctx); ok {
-			limit = min(limit, time.Until(deadline)/4) // the request needs the rest of its time
-		}
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, limit)
+		ctx, cancel = forReplacing(ctx)
 		defer cancel()
 	}
 	s, err := b.connect(ctx)
@@ -121,6 +116,22 @@ func (b *Backend) session(ctx context.Context, idle *session) (*session, error) 
 		idle.checked = boottime.Now()
 	}
 	return idle, nil
+}
+
+// forReplacing returns the context for a connection that replaces one that may still work. It leaves the request most of its
+// time, both for one answer and in all.
+func forReplacing(ctx context.Context) (context.Context, context.CancelFunc) {
+	silence := retry.ShortTimeout
+	if deadline, ok := retry.Deadline(ctx); ok {
+		silence = min(silence, time.Until(deadline)/4)
+	}
+	deadline, ok := ctx.Deadline()
+	if !ok {
+		return retry.WithTimeout(ctx, silence)
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Until(deadline)/4)
+	ctx, stop := retry.WithTimeout(ctx, silence)
+	return ctx, func() { stop(); cancel() }
 }
 
 // trusts reports whether s probably leads to the primary.

@@ -23,8 +23,9 @@ const hostLimit = time.Second
 const (
 	isReadOnly = "(pg_is_in_recovery() OR current_setting('transaction_read_only') = 'on')"
 
-	// readTimeline returns the number of the timeline in hexadecimal, and its cluster.
-	readTimeline = "SELECT left(pg_walfile_name(pg_current_wal_lsn()), 8), system_identifier FROM pg_control_system()"
+	// readRole returns isReadOnly. For a primary, it adds the number of the timeline in hexadecimal, and its cluster.
+	readRole = "SELECT " + isReadOnly + ", CASE WHEN NOT " + isReadOnly + " THEN left(pg_walfile_name(pg_current_wal_lsn()), 8) END, " +
+		"system_identifier FROM pg_control_system()"
 )
 
 // attempt is the outcome of a connection to one of several servers.
@@ -100,8 +101,8 @@ func weight(err error) int {
 	return unreachable
 }
 
-// askAll connects to all servers at once, and returns the outcomes in the order of the URL. After the first session, it waits
-// only briefly for the others.
+// askAll connects to all servers at once, and returns the outcomes in the order of the URL. After the first session that can
+// serve the request, it waits only briefly for the others.
 func (b *Backend) askAll(ctx context.Context) []attempt {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -120,7 +121,7 @@ func (b *Backend) askAll(ctx context.Context) []attempt {
 		all.Go(func() {
 			s, err := b.connectCandidate(ctx, host)
 			attempts[i] = attempt{s, err}
-			if err == nil {
+			if err == nil && (!s.readOnly || purposeOf(ctx).inspecting) {
 				first.Do(hurry)
 			}
 		})
@@ -144,7 +145,10 @@ func (b *Backend) connectCandidate(ctx context.Context, host pq.ConfigMultihost)
 
 // identify reads the role and the timeline of the server.
 func (s *session) identify(ctx context.Context) error {
-	row, err := s.one(ctx, "SELECT "+isReadOnly)
+	row, err := s.one(ctx, readRole)
+	if backend.Unchanged(err) { // some hosted services refuse the question about the timeline
+		row, err = s.one(ctx, "SELECT "+isReadOnly+", NULL, NULL")
+	}
 	switch {
 	case err != nil:
 		return err
@@ -154,14 +158,8 @@ func (s *session) identify(ctx context.Context) error {
 	case row.is(0):
 		return &backend.ServiceError{Msg: fmt.Sprintf(noPrimary, s.b.opts.address()), Kind: backend.ErrUnavailable, Err: errStandby, Unchanged: true}
 	}
-	row, err = s.one(ctx, readTimeline)
-	switch {
-	case err == nil:
-		number, _ := strconv.ParseUint(row.text(0), 16, 32) // 0 if it is unknown
-		s.timeline = timeline{row.text(1), number}
-	case !backend.Unchanged(err): // some hosted services refuse the question
-		return err
-	}
+	number, _ := strconv.ParseUint(row.text(1), 16, 32) // 0 if it is unknown
+	s.timeline = timeline{row.text(2), number}
 	if newest := s.b.newest.get(); s.timeline.before(newest) {
 		return unchanged(fmt.Sprintf("%s is a former primary: it is on timeline %d, and another server was on timeline %d. Stop it",
 			s.server, s.timeline.number, newest.number))

@@ -11,6 +11,7 @@ import (
 
 	"github.com/dlock/dlock/backend/internal/sqlcommon"
 	"github.com/dlock/dlock/internal/boottime"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 // session is one connection, which one goroutine uses at a time.
@@ -66,9 +67,15 @@ func (s *session) request(ctx context.Context, send func(context.Context) *pgcon
 		return nil, s.b.translate(cmp.Or(ctx.Err(), pgconn.ErrConnClosed))
 	}
 	sent, answer := boottime.Now(), make(chan *pgconn.Result, 1)
+	request := retry.Sent(ctx, s.server)
 	go func() { answer <- send(context.Background()) }()
 	select {
 	case r := <-answer:
+		if code(r.Err) == lockNotAvailable { // the server has waited on purpose
+			request.Progressed()
+		} else if !s.conn.IsClosed() {
+			request.Answered()
+		}
 		if code(r.Err) == readOnlyTransaction {
 			s.leaveStandby()
 		} else if s.conn.IsClosed() {
@@ -83,7 +90,7 @@ func (s *session) request(ctx context.Context, send func(context.Context) *pgcon
 		}
 		return rows, nil
 	case <-ctx.Done():
-		if boottime.Now().Sub(sent) >= sqlcommon.HangsAfter {
+		if boottime.Now().Sub(sent) >= retry.Timeout(s.server, sqlcommon.HangsAfter) {
 			s.b.doubt(sent)
 		}
 		later := *s

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/backend/record"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 // Pause returns how often the first waiter looks at the lock.
@@ -49,9 +50,6 @@ func (st store) Wait(ctx context.Context, token string, d time.Duration) (record
 	}
 }
 
-// listenLimit is how long a session may take to become ready for notifications.
-const listenLimit = 20 * time.Second
-
 // read reads the notifications of all waiters until there is one in notices, or sleep ends.
 func (b *Backend) read(ctx, sleep context.Context, channel string, notices <-chan string) error {
 	if len(notices) > 0 || b.polls() {
@@ -89,7 +87,7 @@ func (b *Backend) read(ctx, sleep context.Context, channel string, notices <-cha
 
 // listeningSession returns the session of the last turn, or another one.
 func (b *Backend) listeningSession(ctx context.Context, channel string) (*session, error) {
-	ctx, cancel := context.WithTimeout(ctx, listenLimit)
+	ctx, cancel := retry.WithTimeout(ctx, retry.LongTimeout)
 	defer cancel()
 	s := b.listener.takeKept()
 	if s == nil {

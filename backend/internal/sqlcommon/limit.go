@@ -7,13 +7,15 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 const (
 	holderRequests = 8 // renewals and releases at the same time
 	otherRequests  = 4
 
-	// HangsAfter is when a request counts as hanging. Its server may be gone, so it makes room for another request.
+	// HangsAfter is the silence after which a request counts as hanging, unless its server is known to be slow. The server may
+	// be gone, so the request makes room for another one.
 	HangsAfter = time.Second
 
 	hangingRequests = 4 // of each kind that go on beside the others
@@ -51,7 +53,7 @@ func (l *Limiter) Start(ctx context.Context) (_ context.Context, end func(), _ e
 	ctx, cancel := context.WithCancel(ctx)
 	var mu sync.Mutex
 	place := l.running
-	timer := time.AfterFunc(HangsAfter, func() {
+	ctx, stop := retry.AfterSilence(ctx, HangsAfter, func() {
 		mu.Lock()
 		defer mu.Unlock()
 		if place == nil {
@@ -68,7 +70,7 @@ func (l *Limiter) Start(ctx context.Context) (_ context.Context, end func(), _ e
 		}
 	})
 	return ctx, func() {
-		timer.Stop()
+		stop()
 		cancel()
 		mu.Lock()
 		defer mu.Unlock()
