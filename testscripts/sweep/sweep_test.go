@@ -38,11 +38,11 @@ func TestEachRequest(t *testing.T) {
 		}
 	}
 	var all sync.WaitGroup
-	shared := new(throttle)
+	shared, sharedSlow := new(throttle), new(throttle)
 	for _, name := range names {
 		all.Go(func() {
 			t.Run(name, func(t *testing.T) {
-				s := &sweep{service: services[name](t), dlock: dlock, throttle: shared}
+				s := &sweep{service: services[name](t), dlock: dlock, throttle: shared, slowThrottle: sharedSlow}
 				s.run(t)
 			})
 		})
@@ -53,8 +53,9 @@ func TestEachRequest(t *testing.T) {
 // sweep tries all points on one service.
 type sweep struct {
 	service
-	dlock    string
-	throttle *throttle
+	dlock        string
+	throttle     *throttle
+	slowThrottle *throttle // slow points wait much longer, and would take the places of the others
 
 	namespaces                           atomic.Int64
 	points, wrong, failedOnce, unreached atomic.Int64
@@ -98,8 +99,12 @@ func (s *sweep) runScenario(t *testing.T, play scenario, faults ...fault) {
 
 // judge fails the test if a point breaks the same promise twice, since a busy machine can break a time limit once.
 func (s *sweep) judge(t *testing.T, play scenario, f fault, at int64) *point {
-	s.throttle.enter()
-	defer s.throttle.leave()
+	throttle := s.throttle
+	if f.slow {
+		throttle = s.slowThrottle
+	}
+	throttle.enter()
+	defer throttle.leave()
 	first := s.try(t, play, f, at)
 	if first.hit.Load() {
 		s.points.Add(1)
