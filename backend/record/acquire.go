@@ -72,7 +72,7 @@ func (c *acquisition) try(ctx context.Context) (backend.Hold, error) {
 	}
 	notice := c.notice
 	c.notice = nil
-	stored, err := c.engine.change(ctx, c.req.Name, pause, notice, func(r *Record, s *snapshot) (err error) {
+	stored, err := c.engine.change(ctx, c.req.Name, c.req.Token, pause, notice, func(r *Record, s *snapshot) (err error) {
 		if err := c.seen.honour(r, s); err != nil {
 			seen, c.full, c.sleep = c.seen, false, c.engine.store.Pause()
 			return err
@@ -164,7 +164,7 @@ func (c *acquisition) Wait(ctx context.Context) error {
 	doc, err := c.engine.store.Wait(ctx, c.req.Token, c.sleep)
 	c.woken = time.Since(began) < c.sleep
 	if doc.Version != "" {
-		c.notice = &snapshot{Document: doc, received: boottime.Now(), notified: true}
+		c.notice = &snapshot{Document: doc, received: boottime.Now(), unconfirmed: true}
 	}
 	return err
 }
@@ -198,7 +198,7 @@ func (c *acquisition) Withdraw(ctx context.Context) {
 	var first *snapshot
 	_ = contend.Undo(ctx, func(ctx context.Context) error {
 		wasOutside = wasOutside || c.leaveOverflow(ctx)
-		_, err := c.engine.change(ctx, c.req.Name, shortPause, nil, func(r *Record, s *snapshot) error {
+		_, err := c.engine.change(ctx, c.req.Name, "", shortPause, nil, func(r *Record, s *snapshot) error {
 			first = cmp.Or(first, s)
 			if c.outside != nil {
 				s.remove = append(s.remove, c.outside.key())

@@ -47,6 +47,13 @@ func (r *Record) Call(now Time) (notify []string) {
 	return notify
 }
 
+// keepPlace keeps a waiter that asks for the lock from losing its place only because the service is slow.
+func (r *Record) keepPlace(now Time, token string) {
+	if i := r.position(token); i >= 0 && r.Queue[i].gone(now) {
+		r.Queue[i].Called = now
+	}
+}
+
 // late reports whether the waiter was called and has not taken the lock in time.
 func (w Waiter) late(now Time) bool { return w.Called != 0 && w.Called.Add(patience).over(now) }
 

@@ -63,7 +63,11 @@ func (e *Engine) Attach(ctx context.Context, name, token string, ttl time.Durati
 	case h.Owner.Kind == backend.Run:
 		return nil, backend.ErrRunning
 	}
-	return &engineHold{engine: e, name: name, ttl: ttl, grant: backend.Grant{Token: token, Fence: h.Fence, Lease: e.lease(s, *h)}}, nil
+	hold := &engineHold{engine: e, name: name, ttl: ttl, grant: backend.Grant{Token: token, Fence: h.Fence, Lease: e.lease(s, *h)}}
+	s.unconfirmed = true
+	hold.seen.Store(s)
+	hold.justAttached.Store(true)
+	return hold, nil
 }
 
 // Revoke takes the lock away from the holder whose token starts with prefix.
@@ -71,7 +75,7 @@ func (e *Engine) Revoke(ctx context.Context, name, prefix string, immediately bo
 	if err := backend.CheckName(name); err != nil {
 		return found, err
 	}
-	_, err = e.change(ctx, name, shortPause, nil, func(r *Record, s *snapshot) error {
+	_, err = e.change(ctx, name, "", shortPause, nil, func(r *Record, s *snapshot) error {
 		h, err := r.RevokeBy(s.Now, prefix, immediately, backend.Revoker(ctx))
 		found = h.Status(s.Now)
 		return err
@@ -92,8 +96,8 @@ func (e *Engine) load(ctx context.Context, name string) (*snapshot, error) {
 // change applies edit to the record of a lock, and stores the result. It repeats both if somebody
 // else has changed the record meanwhile. It starts with the record in known, or loads it if known
 // is nil. It returns the record as stored, and the error of edit. After errCrowded, it returns the
-// record as last seen.
-func (e *Engine) change(ctx context.Context, name string, pause time.Duration, known *snapshot, edit func(*Record, *snapshot) error) (*snapshot, error) {
+// record as last seen. waiter is the token of a waiter that asks for the lock, or empty.
+func (e *Engine) change(ctx context.Context, name, waiter string, pause time.Duration, known *snapshot, edit func(*Record, *snapshot) error) (*snapshot, error) {
 	end, _ := retry.Deadline(ctx) // as it is now, since the answer to each conflict would postpone it
 	for conflicts := 0; ; conflicts++ {
 		if known == nil || known.Version == "" && conflicts > 0 {
@@ -109,6 +113,7 @@ func (e *Engine) change(ctx context.Context, name string, pause time.Duration, k
 			return nil, err
 		}
 		known.holders = slices.Clone(r.Holders)
+		r.keepPlace(known.Now, waiter)
 		wake := r.Call(known.Now)
 		if err := e.refill(ctx, name, r, known); err != nil {
 			return nil, err
@@ -116,7 +121,7 @@ func (e *Engine) change(ctx context.Context, name string, pause time.Duration, k
 		answer := edit(r, known)
 		wake = append(wake, r.Call(known.Now)...)
 		text := r.encode()
-		if len(known.remove) == 0 && !known.notified && known.has(text) {
+		if len(known.remove) == 0 && !known.unconfirmed && known.has(text) {
 			return known, answer
 		}
 		sent := boottime.Now()
@@ -175,7 +180,9 @@ type snapshot struct {
 	conflicts int      // with other processes, during the same request
 	remove    []string // keys of the entries that the next swap removes from the overflow
 	holders   []Holder // as stored, also those that have expired
-	notified  bool     // it comes from a notification, so sent is unknown
+
+	// unconfirmed means that only a swap shows whether the document is current: it comes from a notification, or from Attach.
+	unconfirmed bool
 }
 
 // advance adds the age of the snapshot to its times. So Now is the present time of the service, or
@@ -241,9 +248,10 @@ type engineHold struct {
 	ttl    time.Duration // what a renewal asks for, or 0 for the TTL of the last request
 	grant  backend.Grant
 
-	// seen is the record as this process stored it. If it has not changed, a release needs only
-	// one request.
-	seen atomic.Pointer[snapshot]
+	// seen is the record as this process last saw it. If it has not changed, a release needs only
+	// one request, and so does the first renewal after Attach.
+	seen         atomic.Pointer[snapshot]
+	justAttached atomic.Bool
 }
 
 // Grant returns the token, the fencing token and the lease.
@@ -251,7 +259,11 @@ func (h *engineHold) Grant() backend.Grant { return h.grant }
 
 // Renew extends the lease.
 func (h *engineHold) Renew(ctx context.Context) (lease backend.Lease, err error) {
-	stored, err := h.engine.change(ctx, h.name, shortPause, nil, func(r *Record, s *snapshot) error {
+	var known *snapshot // later renewals load the record, since waiters change it and the clock may have jumped
+	if h.justAttached.Swap(false) {
+		known = h.seen.Swap(nil)
+	}
+	stored, err := h.engine.change(ctx, h.name, "", shortPause, known, func(r *Record, s *snapshot) error {
 		got, err := r.Renew(s.Now, h.grant.Token, h.ttl)
 		lease = h.engine.lease(s, got)
 		return h.engine.explainLoss(err, h.grant.Token, r, s)
@@ -271,7 +283,7 @@ func (h *engineHold) Release(ctx context.Context, ran *backend.Result) error {
 // Detach keeps the lock for left without this process, and stores the result of the command.
 func (h *engineHold) Detach(ctx context.Context, left time.Duration, ran *backend.Result) error {
 	return contend.Release(ctx, func(ctx context.Context) error {
-		_, err := h.engine.change(ctx, h.name, shortPause, h.seen.Swap(nil), func(r *Record, s *snapshot) error {
+		_, err := h.engine.change(ctx, h.name, "", shortPause, h.seen.Swap(nil), func(r *Record, s *snapshot) error {
 			return h.engine.explainLoss(r.Detach(s.Now, h.grant.Token, left, ran), h.grant.Token, r, s)
 		})
 		return err

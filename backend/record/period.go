@@ -60,7 +60,7 @@ func (e *Engine) Forget(ctx context.Context, name string) error {
 	if err != nil && !damaged {
 		return err
 	}
-	_, err = e.change(ctx, name, shortPause, nil, func(r *Record, s *snapshot) error {
+	_, err = e.change(ctx, name, "", shortPause, nil, func(r *Record, s *snapshot) error {
 		switch {
 		case len(r.Holders)+len(r.Queue) > 0:
 			return fmt.Errorf("%w: somebody holds the lock or waits for it", backend.ErrInvalid)
