@@ -13,6 +13,7 @@ import (
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/internal/httpclient"
 	"github.com/dlock/dlock/internal/limited"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 // serverStatus is the answer to a request for the status of one server.
@@ -59,9 +60,9 @@ func (b *Backend) Check(ctx context.Context, ttl time.Duration) []backend.Check 
 
 // page returns a page that needs no credentials, or nil.
 func (b *Backend) page(ctx context.Context, path string) []byte {
-	ctx, cancel := context.WithTimeout(ctx, answerLimit)
+	ctx, cancel := retry.WithTimeout(ctx, answerTimeout)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, b.url(int(b.server.Load()%uint32(len(b.opts.Hosts))), path), nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, b.url(b.server.Load(), path), nil)
 	if err != nil {
 		return nil
 	}

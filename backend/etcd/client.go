@@ -8,7 +8,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"sync/atomic"
 	"time"
 
 	"github.com/dlock/dlock/backend"
@@ -19,9 +18,8 @@ import (
 )
 
 const (
-	answerLimit   = 10 * time.Second // for a request without a near deadline. etcd itself gives up after 7 seconds
-	longestAnswer = 30 * time.Second // a deadline up to this one counts, since the network may be slow
-	dialLimit     = time.Second      // for one server, if there are others
+	answerTimeout = 10 * time.Second // for a request whose caller sets no limit. etcd itself gives up after 7 seconds
+	dialTimeout   = time.Second      // for one server, if there are others
 
 	mostRequests = 32 // at once, beside the watches
 )
@@ -38,7 +36,7 @@ type client struct {
 func newClient(o Options) *client {
 	transport := httpclient.NewTransport(httpclient.Options{TLS: o.TLS, Direct: true, Idle: parallelBatches})
 	if len(o.Hosts) > 1 {
-		transport.DialContext = (&dialer{servers: int32(len(o.Hosts))}).dial
+		transport.DialContext = dialMember
 	}
 	return &client{login: o.Login, usual: httpclient.New(httpclient.Bounded(transport, mostRequests)), watches: httpclient.New(transport.Clone())}
 }
@@ -48,22 +46,15 @@ func (c *client) close() {
 	c.watches.CloseIdleConnections()
 }
 
-// dialer soon gives up a server, since there are others. The limit doubles whenever all of them have exceeded it.
-type dialer struct {
-	servers  int32
-	timeouts atomic.Int32
-}
-
-func (d *dialer) dial(ctx context.Context, network, address string) (net.Conn, error) {
-	const mostDoublings = 4
-	began := time.Now()
-	c, err := (dial.Dialer{Timeout: dialLimit << min(d.timeouts.Load()/d.servers, mostDoublings)}).DialContext(ctx, network, address)
-	if slow := time.Since(began) >= dialLimit; slow && err != nil {
-		d.timeouts.Add(1)
-	} else if !slow && err == nil {
-		d.timeouts.Store(0)
+// dialMember connects to one of several servers. A request that may not be repeated can only turn to another server as long
+// as it hasn't been sent, so it soon gives up this one.
+func dialMember(ctx context.Context, network, address string) (net.Conn, error) {
+	if httpclient.IsRepeatable(ctx) {
+		return dial.Dialer{}.DialContext(ctx, network, address)
 	}
-	return c, err
+	ctx, cancel := retry.OnServer(ctx, address, retry.Timeout(address, dialTimeout))
+	defer cancel()
+	return dial.Dialer{}.DialContext(ctx, network, address)
 }
 
 // request is a request to the JSON interface of etcd.
@@ -76,23 +67,17 @@ type request struct {
 
 // call sends a request and decodes the answer into out.
 func (b *Backend) call(ctx context.Context, path string, in, out any, once bool) error {
-	if deadline, ok := retry.Deadline(ctx); !ok || time.Until(deadline) > longestAnswer {
+	if _, ok := retry.Deadline(ctx); !ok {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, answerLimit)
+		ctx, cancel = retry.WithTimeout(ctx, answerTimeout)
 		defer cancel()
 	}
 	return b.send(ctx, request{path, in, once, decodeInto(out)})
 }
 
-// decodeInto returns a function that reads a whole answer, so that its connection can be used again.
+// decodeInto returns a function that decodes the first value of an answer, since a stream may add an error after it.
 func decodeInto(out any) func(io.Reader) error {
-	return func(body io.Reader) error {
-		data, err := limited.ReadAll(body, limited.Record)
-		if err != nil {
-			return err
-		}
-		return json.NewDecoder(bytes.NewReader(data)).Decode(out) // a stream may add an error after its answer
-	}
+	return func(body io.Reader) error { return json.NewDecoder(body).Decode(out) }
 }
 
 // send sends a request. If etcd refuses credentials that it accepted before, they are read again.
@@ -142,47 +127,14 @@ func (b *Backend) logIn(ctx context.Context, c *client) (*client, error) {
 	return next, err
 }
 
-// sendAs sends a request to one server after another, until one works.
-func (b *Backend) sendAs(ctx context.Context, c *client, r request) error {
-	body, err := json.Marshal(r.in)
-	if err != nil {
-		return err
-	}
-	for n, left := b.server.Load(), len(b.opts.Hosts); ; n, left = n+1, left-1 {
-		overdue := time.AfterFunc(httpclient.Overdue(b.opts.Hosts[int(n)%len(b.opts.Hosts)], httpclient.UsuallyOverdue), func() { // so that a second try does not wait for the same server
-			if r.path != watchPath {
-				b.server.CompareAndSwap(n, n+1)
-			}
-		})
-		err := b.post(ctx, c, int(n)%len(b.opts.Hosts), left, body, r)
-		overdue.Stop()
-		if err == nil || !backend.Retryable(err) {
-			return err
-		}
-		if r.path != watchPath && !backend.Unchanged(err) && !errors.Is(ctx.Err(), context.Canceled) {
-			b.unanswered.Store(true)
-		}
-		b.server.CompareAndSwap(n, n+1)
-		if left <= 1 || ctx.Err() != nil || r.once && !backend.Unchanged(err) {
-			return err
-		}
-	}
-}
-
-// post sends a request to one server. left is the number of servers still to try, including this one. A request that may be
-// repeated gets only its share of the time until the deadline, so that a silent server leaves time for the others.
-func (b *Backend) post(ctx context.Context, c *client, server, left int, body []byte, r request) error {
-	if deadline, ok := retry.Deadline(ctx); ok && left > 1 && !r.once {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/time.Duration(left))
-		defer cancel()
-	}
+// post sends a request to one server, and returns its answer. That of a watch has no end, so it comes unread.
+func (b *Backend) post(ctx context.Context, c *client, server uint32, body []byte, r request) (io.ReadCloser, error) {
 	if !r.once {
 		ctx = httpclient.Repeatable(ctx)
 	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, b.url(server, "/v3/"+r.path), bytes.NewReader(body))
 	if err != nil {
-		return err
+		return nil, err
 	}
 	req.Header.Set("Grpc-Metadata-Hasleader", "true") // a server without a leader refuses the request at once
 	if c.token != "" {
@@ -194,24 +146,28 @@ func (b *Backend) post(ctx context.Context, c *client, server, left int, body []
 	}
 	resp, err := pool.Do(req)
 	if err != nil {
-		return b.networkError(err)
+		return nil, b.networkError(err)
 	}
-	defer resp.Body.Close()
 	b.clock.Observe(resp.Header.Get("Date"), time.Now())
 	if resp.StatusCode != http.StatusOK {
+		defer resp.Body.Close()
 		text, _ := io.ReadAll(io.LimitReader(resp.Body, 64<<10))
-		return b.translate(resp.StatusCode, text)
+		return nil, b.translate(resp.StatusCode, text)
 	}
-	if err := r.read(resp.Body); err != nil {
-		return b.networkError(err)
+	if r.path == watchPath {
+		return resp.Body, nil
 	}
-	return nil
+	data, err := httpclient.ReadBody(resp, limited.Record)
+	if err != nil {
+		return nil, b.networkError(err)
+	}
+	return io.NopCloser(bytes.NewReader(data)), nil
 }
 
 // url returns the address of a path on one of the servers.
-func (b *Backend) url(server int, path string) string {
+func (b *Backend) url(server uint32, path string) string {
 	if b.opts.TLS != nil {
-		return "https://" + b.opts.Hosts[server] + path
+		return "https://" + b.host(server) + path
 	}
-	return "http://" + b.opts.Hosts[server] + path
+	return "http://" + b.host(server) + path
 }

@@ -31,11 +31,12 @@ func (b *Backend) Attach(ctx context.Context, name, token string, ttl time.Durat
 	return h, nil
 }
 
-// move stores an entry with a new lease, and applies ops in the same step. It returns the lease, or 0 if the entry has changed.
-func (h *hold) move(ctx context.Context, e entry, ttl time.Duration, ops ...object) (int64, error) {
+// move stores an entry with a new lease, and applies ops in the same step. It returns the lease, or nil if the entry has changed.
+func (h *hold) move(ctx context.Context, e entry, ttl time.Duration, ops ...object) (*lease, error) {
+	h.seen.Store(nil)
 	l, err := h.b.grant(ctx, ttl)
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
 	in := e.info
 	in.TTL = l.ttl
@@ -43,13 +44,13 @@ func (h *hold) move(ctx context.Context, e entry, ttl time.Duration, ops ...obje
 	r, err := h.b.txn(ctx, txn{Compare: []object{unchanged(e.key, e.changed)}, Success: append(ops, put(e.key, in, l.id)), once: true})
 	switch {
 	case err != nil:
-		return 0, err
+		return nil, err
 	case r.ok:
 		h.b.discard(ctx, e.lease, e.TTL)
-		return l.id, nil
+		return l, nil
 	}
 	h.b.revoke(ctx, l.id) // no key has it, since the transaction was sent only once
-	return 0, nil
+	return nil, nil
 }
 
 var _ backend.Detacher = (*hold)(nil)
@@ -67,7 +68,7 @@ func (h *hold) Detach(ctx context.Context, left time.Duration, ran *backend.Resu
 				return err
 			}
 			e.Owner.Kind, e.Owner.MinHold, e.Held, e.Since = backend.Detached, true, true, h.entry.Since
-			if id, err := h.move(ctx, e, left, h.remember(queued.EndedID(e.id), ran)...); id != 0 || err != nil {
+			if l, err := h.move(ctx, e, left, h.remember(queued.EndedID(e.id), ran)...); l != nil || err != nil {
 				return err
 			}
 		}

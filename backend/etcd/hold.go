@@ -3,6 +3,7 @@ package etcd
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"github.com/dlock/dlock/backend"
@@ -25,6 +26,7 @@ type hold struct {
 	ttl   time.Duration // for which Renew extends the lease of a detached lock
 	older []queue.StoredRun
 	grant backend.Grant
+	seen  atomic.Pointer[entry] // as last read, which saves the renewal of a detached lock a request. It may be nil
 
 	lost chan error // nil for a detached lock
 	stop context.CancelFunc
@@ -33,10 +35,14 @@ type hold struct {
 // newHold returns the lock that e holds according to s.
 func (b *Backend) newHold(s *state, e entry) *hold {
 	runs := s.endedRuns()
-	return &hold{
+	h := &hold{
 		b: b, keys: s.keys, entry: e, ttl: e.TTL, older: runs, stop: func() {},
 		grant: backend.Grant{Token: e.Token, Fence: uint64(e.created), Last: queue.LastRun(runs).Status(b.clock.Now())},
 	}
+	if !e.Revoked {
+		h.seen.Store(&e)
+	}
+	return h
 }
 
 // start begins to watch a new lock, deletes runs that nobody needs any longer, and corrects those in the future.

@@ -3,7 +3,9 @@ package etcd
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/dlock/dlock/backend"
@@ -29,22 +31,28 @@ func decodePeriod(p *pair, now record.Time) (backend.PeriodRecord, storedPeriod,
 	} else if err != nil || value.Text == "" {
 		return r, value, damage.Period("the key " + string(p.Key))
 	}
-	r.Text, r.Version = []byte(value.Text), strconv.FormatInt(p.Changed, 10)
+	r.Text, r.Version = []byte(value.Text), fmt.Sprintf("%d %s", p.Changed, p.Value)
 	return r, value, nil
 }
 
-// readPeriod reads only the period of a lock.
-func (b *Backend) readPeriod(ctx context.Context, name string) (*state, error) {
-	k, err := b.keys(name)
-	if err != nil {
-		return nil, err
+// seenPeriod returns the key in a version of decodePeriod, or nil if there was none. The version contains the value, so that
+// a swap can keep its unknown fields without reading it again.
+func seenPeriod(version string) *pair {
+	revision, value, found := strings.Cut(version, " ")
+	if !found {
+		return nil
 	}
-	return b.readWith(ctx, k, txn{Success: []object{get(one(k.period()))}})
+	changed, _ := strconv.ParseInt(revision, 10, 64)
+	return &pair{Changed: changed, Value: []byte(value)}
 }
 
 // LoadPeriod returns the period of a lock.
 func (b *Backend) LoadPeriod(ctx context.Context, name string) (backend.PeriodRecord, error) {
-	s, err := b.readPeriod(ctx, name)
+	k, err := b.keys(name)
+	if err != nil {
+		return backend.PeriodRecord{}, err
+	}
+	s, err := b.readWith(ctx, k, txn{Success: []object{get(one(k.period()))}})
 	if err != nil {
 		return backend.PeriodRecord{}, err
 	}
@@ -54,16 +62,23 @@ func (b *Backend) LoadPeriod(ctx context.Context, name string) (backend.PeriodRe
 
 // SwapPeriod stores the period of a lock, unless it has changed.
 func (b *Backend) SwapPeriod(ctx context.Context, name string, old backend.PeriodRecord, text []byte, _ time.Duration) (bool, error) {
-	s, err := b.readPeriod(ctx, name) // for its unknown fields
+	k, err := b.keys(name)
 	if err != nil {
 		return false, err
 	}
-	now, value, err := decodePeriod(s.period, 0)
-	if err != nil || now.Version != old.Version {
+	seen := seenPeriod(old.Version)
+	_, value, err := decodePeriod(seen, 0)
+	if err != nil {
 		return false, err
 	}
-	key, changed := s.keys.period(), cmp.Or(s.period, &pair{}).Changed
 	value.Text = string(text)
-	r, err := b.txn(ctx, txn{Compare: []object{unchanged(key, changed)}, Success: []object{put(key, value, 0)}, once: true})
+	key := k.period()
+	r, err := b.txn(ctx, txn{
+		Compare: []object{unchanged(key, cmp.Or(seen, &pair{}).Changed)},
+		Success: []object{put(key, value, 0)}, Failure: []object{get(one(key))}, once: true,
+	})
+	if err == nil && !r.ok {
+		_, _, err = decodePeriod(newState(k, r).period, 0) // it may be damaged, or of a newer format
+	}
 	return r.ok, err
 }

@@ -31,7 +31,7 @@ func (h *hold) renewDetached(ctx context.Context) (backend.Lease, error) {
 // transaction cannot detect a renewal by somebody else. That is why info.Renewal is stored first, and why a renewal
 // of the whole lease counts only if the entry has no Renewal afterwards.
 func (h *hold) extend(ctx context.Context) (backend.Lease, error) {
-	e, _, err := h.read(ctx)
+	e, remembered, err := h.lastSeen(ctx)
 	if err != nil {
 		return backend.Lease{}, err
 	}
@@ -39,7 +39,7 @@ func (h *hold) extend(ctx context.Context) (backend.Lease, error) {
 	renew, shorter := h.b.keepAlive, time.Duration(0)
 	switch {
 	case ttl > e.TTL:
-		return backend.Lease{}, h.replaceLease(ctx, e)
+		return h.replaceLease(ctx, e)
 	case ttl < e.TTL:
 		renew, shorter = h.b.timeToLive, ttl
 	}
@@ -53,17 +53,36 @@ func (h *hold) extend(ctx context.Context) (backend.Lease, error) {
 		return backend.Lease{}, err
 	}
 	if l.ttl < shorter {
-		return backend.Lease{}, h.replaceLease(ctx, e)
+		return h.replaceLease(ctx, e)
 	}
 	after, answered, err := h.read(ctx)
-	if err != nil || answered.Term != l.term || after.lease != e.lease || shorter == 0 && after.Renewal != 0 { // for the term, see keepAlive
-		return backend.Lease{}, cmp.Or(err, errAgain)
+	if err != nil {
+		return backend.Lease{}, err
+	}
+	h.seen.Store(&after)
+	outdated := remembered && after.changed != e.changed
+	mayBeShortened := shorter == 0 && after.Renewal != 0
+	if answered.Term != l.term || after.lease != e.lease || outdated || mayBeShortened { // for the term, see keepAlive
+		return backend.Lease{}, errAgain
 	}
 	return backend.NewLease(l.sent, l.ttl, ttl), nil
 }
 
-// replaceLease gives the entry a lease of h.ttl, unless it has changed. The error is errAgain in both cases.
-func (h *hold) replaceLease(ctx context.Context, e entry) error {
-	_, err := h.move(ctx, e, h.ttl)
-	return cmp.Or(err, errAgain)
+// lastSeen returns the entry from memory, and reports that, or else reads it.
+func (h *hold) lastSeen(ctx context.Context) (e entry, remembered bool, err error) {
+	if seen := h.seen.Swap(nil); seen != nil {
+		return *seen, true, nil
+	}
+	e, _, err = h.read(ctx)
+	return e, false, err
+}
+
+// replaceLease gives the entry a new lease of h.ttl. The error is errAgain if the entry has changed, or if etcd has raised
+// the TTL.
+func (h *hold) replaceLease(ctx context.Context, e entry) (backend.Lease, error) {
+	l, err := h.move(ctx, e, h.ttl)
+	if l == nil || l.ttl != wholeSeconds(h.ttl) {
+		return backend.Lease{}, cmp.Or(err, errAgain)
+	}
+	return l.lease(), nil // a majority has stored it, so no leader ends it early
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/internal/boottime"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 // longestWatch limits one watch, in case the connection breaks unnoticed.
@@ -34,7 +35,7 @@ func (a *acquisition) Wait(ctx context.Context) error {
 // refresh renews the lease between two watches, and reports whether our entry or one ahead has changed. The next watch
 // begins at the revision of this answer. From an older one, etcd would read all changes since then.
 func (a *acquisition) refresh(ctx context.Context) (bool, error) {
-	ctx, cancel := context.WithTimeout(ctx, a.lease.ttl/3)
+	ctx, cancel := retry.WithTimeout(ctx, min(a.lease.ttl/3, answerTimeout))
 	defer cancel()
 	l, err := a.b.keepAlive(ctx, a.lease.id)
 	if errors.Is(err, errLease) {

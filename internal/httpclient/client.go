@@ -66,6 +66,9 @@ func Repeatable(ctx context.Context) context.Context {
 	return context.WithValue(ctx, repeatableKey{}, true)
 }
 
+// IsRepeatable reports whether ctx comes from Repeatable.
+func IsRepeatable(ctx context.Context) bool { return ctx.Value(repeatableKey{}) != nil }
+
 // longestRetryAfter limits the pause that a server can ask for, since leases must be renewed.
 const longestRetryAfter = 5 * time.Second
 
@@ -115,7 +118,7 @@ func retryAfter(h http.Header) time.Duration {
 // send sends a request, and repeats it if Repeatable allows that. Each failure uses up an old connection.
 func (t *roundTripper) send(req *http.Request) (*http.Response, error) {
 	ctx := req.Context()
-	if req.Method != http.MethodGet && ctx.Value(repeatableKey{}) == nil || req.Body != nil && req.GetBody == nil {
+	if (req.Method != http.MethodGet && !IsRepeatable(ctx)) || (req.Body != nil && req.GetBody == nil) {
 		return sendReported(t.next, req)
 	}
 	var reused atomic.Bool
