@@ -14,6 +14,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 var _ backend.Checker = (*Backend)(nil)
@@ -23,7 +24,6 @@ const (
 	mostRounds = 20
 	fewRounds  = 3               // create a new object even if this user cannot delete it
 	raceTime   = 5 * time.Second // after which no further round begins
-	checkLimit = 30 * time.Second
 )
 
 // errDeleteRace means that the store has deleted an object that was replaced at the same time.
@@ -50,7 +50,7 @@ func (b *Backend) isTigris(ctx context.Context) bool {
 	if strings.HasSuffix(host, ".storage.dev") || strings.HasSuffix(host, ".tigris.dev") {
 		return true
 	}
-	ctx, cancel := context.WithTimeout(ctx, raceTime)
+	ctx, cancel := retry.WithTimeout(ctx, retry.LongTimeout)
 	defer cancel()
 	a, _ := b.send(ctx, request{method: http.MethodGet, key: b.dir() + probeKey}) // a refusal names the software too
 	return strings.Contains(strings.ToLower(a.server), "tigris")
@@ -58,7 +58,7 @@ func (b *Backend) isTigris(ctx context.Context) bool {
 
 func (b *Backend) checkWrites(ctx context.Context) []backend.Check {
 	const check = "conditions"
-	ctx, cancel := context.WithTimeout(ctx, checkLimit)
+	ctx, cancel := retry.WithTimeout(ctx, retry.LongTimeout)
 	defer cancel()
 	rounds := 0
 	err := repeat(ctx, func() error { return b.checkConditions(ctx, true) })

@@ -17,12 +17,11 @@ import (
 // conditions is what this process has found out about the conditional writes of the store. Some stores ignore the
 // conditions, and would let two holders in. Objects prove nothing, since they may be copies from another store.
 type conditions struct {
-	probing    chan struct{}        // has an element while a probe runs
-	replaces   atomic.Bool          // If-Match works
-	creates    atomic.Bool          // If-None-Match works too
-	unfinished atomic.Bool          // the last probe of If-None-Match has failed, and another one may succeed
-	bare       atomic.Bool          // If-Match works only without quotes
-	deletes    atomic.Pointer[bool] // whether this user can delete with If-Match, or nil if unknown
+	probing  chan struct{}        // has an element while a probe runs
+	replaces atomic.Bool          // If-Match works
+	creates  atomic.Bool          // If-None-Match works too
+	bare     atomic.Bool          // If-Match works only without quotes
+	deletes  atomic.Pointer[bool] // whether this user can delete with If-Match, or nil if unknown
 }
 
 const (
@@ -54,7 +53,6 @@ func (b *Backend) checkConditions(ctx context.Context, create bool) error {
 	}
 	err := b.probe(ctx)
 	c.creates.Store(err == nil)
-	c.unfinished.Store(backend.Retryable(err))
 	return err
 }
 

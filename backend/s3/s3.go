@@ -19,6 +19,7 @@ import (
 	"github.com/dlock/dlock/backend/internal/pending"
 	"github.com/dlock/dlock/backend/record"
 	"github.com/dlock/dlock/internal/httpclient"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 // Options describe where the locks are.
@@ -108,7 +109,6 @@ type client struct {
 	place      func() (*place, error)
 	region     atomic.Pointer[string] // of the bucket, if the store has named it
 	conditions conditions
-	throttled  atomic.Bool // the store has answered with 429
 	calls      pending.Calls
 
 	keys     httpclient.Credentials[aws.Credentials]
@@ -139,9 +139,6 @@ func New(opts Options) *Backend {
 // acquiringKey marks the context of Acquire, whose writes must wait for checkConditions.
 type acquiringKey struct{}
 
-// earlyProbeLimit keeps a probe that hangs from delaying more than one try.
-const earlyProbeLimit = 3 * time.Second
-
 // Acquire takes the lock. It checks the store while it reads the lock, so that the check costs no round trip.
 func (b Backend) Acquire(ctx context.Context, req backend.Request) (backend.Hold, error) {
 	return b.calls.Acquire(ctx, req, b.acquire)
@@ -154,15 +151,10 @@ func (b Backend) acquire(ctx context.Context, req backend.Request) (backend.Hold
 	if err := b.keys.Prepare(ctx, req.Failed); err != nil {
 		return nil, err
 	}
-	early, cancel := context.WithTimeout(ctx, earlyProbeLimit)
+	early, cancel := retry.WithTimeout(ctx, retry.LockTimeout) // a probe that hangs delays only one attempt
 	defer cancel()
 	go func() { _ = b.checkConditions(early, false) }() // after a failure, Swap repeats it
-	ctx = context.WithValue(ctx, acquiringKey{}, true)
-	hold, err := b.Engine.Acquire(ctx, req)
-	if backend.Retryable(err) && b.finishProbe(ctx) {
-		return b.Engine.Acquire(ctx, req)
-	}
-	return hold, err
+	return b.Engine.Acquire(context.WithValue(ctx, acquiringKey{}, true), req)
 }
 
 // Limits returns what the service can do.

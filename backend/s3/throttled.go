@@ -16,9 +16,6 @@ const (
 	// object per second.
 	throttlePause = time.Second
 	mostRepeats   = 5
-
-	// slowProbeLimit is the time for a probe on such a store. It has several writes to one object.
-	slowProbeLimit = 15 * time.Second
 )
 
 // whileThrottled repeats a single request after a 429, as long as ctx leaves time. A new try of the caller would also
@@ -29,20 +26,9 @@ func (b *Backend) whileThrottled(ctx context.Context, send func() (answer, error
 		if r, ok := errors.AsType[*refusal](err); !ok || r.status != http.StatusTooManyRequests {
 			return a, err
 		}
-		b.throttled.Store(true)
 		pause := throttlePause + rand.N(throttlePause/5)
 		if end, ok := retry.Deadline(ctx); repeats == mostRepeats || ok && time.Until(end) < pause || contend.Sleep(ctx, pause) != nil {
 			return a, err
 		}
 	}
-}
-
-// finishProbe completes a probe for which a throttled try was too short, and reports whether there was one.
-func (b *Backend) finishProbe(ctx context.Context) bool {
-	if !b.throttled.Load() || !b.conditions.unfinished.Load() {
-		return false
-	}
-	ctx, cancel := context.WithTimeout(ctx, slowProbeLimit)
-	defer cancel()
-	return b.checkConditions(ctx, true) == nil
 }
