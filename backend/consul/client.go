@@ -25,6 +25,7 @@ import (
 type client struct {
 	*api.Client
 	connections connections
+	address     string // host and port, or the path of a socket
 	secret      string // the token and the password that it sends
 	encrypted   bool
 	emptyFile   string // names the token file if that has left the client without a token
@@ -160,7 +161,7 @@ func newClient(o Options, clock *record.HTTPClock) (*client, error) {
 	if c.HttpAuth != nil {
 		secret += "\x00" + c.HttpAuth.Username + "\x00" + c.HttpAuth.Password
 	}
-	return &client{made, all, secret, c.Scheme == "https", emptyFile}, nil
+	return &client{made, all, c.Address, secret, c.Scheme == "https", emptyFile}, nil
 }
 
 // readFiles reads the token and the certificates that c needs. The library would read files of any size, and also fail

@@ -139,7 +139,7 @@ func (b *Backend) awaitSessionEnd(ctx context.Context, id string, d time.Duratio
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, queryLimit(d))
+	ctx, cancel := context.WithTimeout(ctx, c.queryLimit(d))
 	defer cancel()
 	q := query(httpclient.Watch(ctx))
 	q.WaitTime = d

@@ -13,6 +13,7 @@ import (
 	"github.com/dlock/dlock/backend/internal/queued"
 	"github.com/dlock/dlock/internal/boottime"
 	"github.com/dlock/dlock/internal/httpclient"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 // result is the answer to a transaction.
@@ -158,8 +159,8 @@ func storing(verb api.KVOp, key string, v any) *api.KVTxnOp {
 }
 
 // queryLimit returns how long a blocking query for d may take. Consul adds up to a sixteenth.
-func queryLimit(d time.Duration) time.Duration {
-	return d + d/16 + max(time.Second, min(d/2, 5*time.Second))
+func (c *client) queryLimit(d time.Duration) time.Duration {
+	return d + d/16 + retry.Timeout(c.address, max(time.Second, min(d/2, 5*time.Second)))
 }
 
 // awaitKeys waits until done returns true for the keys below prefix, at most for d, and reports
@@ -169,7 +170,7 @@ func (b *Backend) awaitKeys(ctx context.Context, prefix string, index uint64, d 
 	if err != nil {
 		return false, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, queryLimit(d))
+	ctx, cancel := context.WithTimeout(ctx, c.queryLimit(d))
 	defer cancel()
 	q := query(httpclient.Watch(ctx))
 	q.WaitIndex = index

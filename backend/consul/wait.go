@@ -12,6 +12,7 @@ import (
 	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/backend/queue"
 	"github.com/dlock/dlock/internal/boottime"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 const (
@@ -114,7 +115,7 @@ func (a *acquisition) wait(ctx context.Context) error {
 // renew renews the session. Consul keeps a session for up to twice its TTL, so a request that takes
 // half a TTL can be repeated.
 func (a *acquisition) renew(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, min(longestQuery, a.session.ttl/2))
+	ctx, cancel := retry.WithTimeout(ctx, min(longestQuery, a.session.ttl/2))
 	defer cancel()
 	sent := boottime.Now()
 	err := a.b.renewSession(ctx, a.session.id)
