@@ -20,7 +20,7 @@ type hold struct {
 	name  string
 	ttl   time.Duration // for renewals
 	grant backend.Grant
-	seen  atomic.Pointer[lease] // as this process has stored it. Usually nobody else has changed it since
+	seen  atomic.Pointer[lease] // as this process last saw it. Usually nobody else has changed it since
 }
 
 // Grant returns the token, the fencing token, the lease and the last run.
@@ -81,7 +81,11 @@ func (h *hold) Detach(ctx context.Context, left time.Duration, ran *backend.Resu
 
 // Attach returns the lock that dlock acquire took with this token.
 func (b *Backend) Attach(ctx context.Context, name, token string, ttl time.Duration) (backend.Hold, error) {
-	s, err := b.inspect(ctx, name)
+	l, err := b.load(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	s, err := b.read(ctx, l, name)
 	if err != nil {
 		return nil, err
 	}
@@ -92,7 +96,9 @@ func (b *Backend) Attach(ctx context.Context, name, token string, ttl time.Durat
 	case s.Holders[i].Owner.Kind == backend.Run:
 		return nil, backend.ErrRunning
 	}
-	return &hold{b: b, name: name, ttl: cmp.Or(ttl, s.Holders[i].TTL), grant: backend.Grant{Token: token, Fence: s.Holders[i].Fence}}, nil
+	h := &hold{b: b, name: name, ttl: cmp.Or(ttl, s.Holders[i].TTL), grant: backend.Grant{Token: token, Fence: s.Holders[i].Fence}}
+	h.seen.Store(l)
+	return h, nil
 }
 
 // Revoke takes the lock away from its holder. A dlock run stops at its next renewal, and then releases the lock,

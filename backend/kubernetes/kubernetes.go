@@ -43,6 +43,7 @@ type Backend struct {
 	version atomic.Pointer[serverVersion] // nil until it is needed
 	calls   pending.Calls
 	watches watches.Limit
+	latest  atomic.Pointer[lease] // the last one that was loaded or stored, which saves SwapPeriod a request
 
 	reloader backend.Reloader[*cluster]
 	reread   atomic.Pointer[cluster] // with newer credentials, or nil

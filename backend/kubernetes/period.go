@@ -37,6 +37,15 @@ func (b *Backend) LoadPeriod(ctx context.Context, name string) (backend.PeriodRe
 	return s.period(), nil
 }
 
+// latestWith returns the Lease that this process saw last, if that has this period of this lock. Otherwise it returns nil.
+func (b *Backend) latestWith(name string, p backend.PeriodRecord) *lease {
+	l := b.latest.Load()
+	if l == nil || l.Metadata.Name != objectName(b.opts.Prefix, name) || l.Metadata.Annotations[periodVersion] != p.Version {
+		return nil
+	}
+	return l
+}
+
 var errPeriodChanged = errors.New("the period has changed")
 
 // SwapPeriod replaces the period if it is still old.
@@ -44,7 +53,7 @@ func (b *Backend) SwapPeriod(ctx context.Context, name string, old backend.Perio
 	if len(text) > backend.MaxPeriodSize {
 		return false, fmt.Errorf("%w period: %d bytes long, at most %d are allowed", backend.ErrInvalid, len(text), backend.MaxPeriodSize)
 	}
-	_, err := b.change(ctx, name, nil, func(s *state) error {
+	_, err := b.change(ctx, name, b.latestWith(name, old), func(s *state) error {
 		if s.period().Version != old.Version {
 			return errPeriodChanged
 		}

@@ -37,7 +37,10 @@ func (b *Backend) load(ctx context.Context, name string) (*lease, error) {
 	l := &lease{}
 	err := b.request(ctx, http.MethodGet, b.path(objectName(b.opts.Prefix, name)), nil, l)
 	if code(err) == http.StatusNotFound {
-		return &lease{Metadata: metadata{Name: objectName(b.opts.Prefix, name)}}, nil
+		l, err = &lease{Metadata: metadata{Name: objectName(b.opts.Prefix, name)}}, nil
+	}
+	if err == nil {
+		b.latest.Store(l)
 	}
 	return l, err
 }
@@ -61,6 +64,9 @@ func (b *Backend) store(ctx context.Context, s *state) (*lease, error) {
 	err := b.request(ctx, method, path, changed, stored)
 	if err == nil && !stored.shows(&changed) {
 		err = b.translate(method, errors.New("the answer to a write does not show the change; a proxy or a webhook may have dropped it"))
+	}
+	if err == nil {
+		b.latest.Store(stored)
 	}
 	return stored, err
 }
