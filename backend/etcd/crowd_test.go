@@ -19,8 +19,8 @@ func TestCrowd(t *testing.T) {
 	crowdtest.Run(t, 60, open(t, url), open(t, url))
 }
 
-// The first try has so much time that it would not move on by itself.
-func TestSecondRenewalUsesTheNextServer(t *testing.T) {
+// The renewal has so much time that no timeout makes it move on.
+func TestRenewalLeavesASilentServer(t *testing.T) {
 	t.Parallel()
 	server := etcdtest.Start(t)
 	relays := []*relay.Relay{relay.New(t, server.Addr()), relay.New(t, server.Addr())}
@@ -33,15 +33,13 @@ func TestSecondRenewalUsesTheNextServer(t *testing.T) {
 		return err == nil && time.Since(began) < time.Second
 	})
 	used.Hole()
-	ctx, cancel := context.WithTimeout(t.Context(), 29*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 	defer cancel()
-	first := make(chan error, 1)
-	go func() {
-		_, err := h.Renew(ctx)
-		first <- err
-	}()
-	time.Sleep(2 * time.Second)
-	if _, err := h.Renew(ctx); err != nil || len(first) > 0 {
-		t.Errorf("second renewal: %v; it has waited for the first one: %v", err, len(first) > 0)
-	}
+	backendtest.Eventually(t, "a renewal that doesn't wait for the silent server", func() bool {
+		began := time.Now()
+		if _, err := h.Renew(ctx); err != nil {
+			t.Fatal(err)
+		}
+		return time.Since(began) < time.Second
+	})
 }

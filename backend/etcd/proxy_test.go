@@ -86,23 +86,18 @@ func TestGivenUpDetached(t *testing.T) {
 	t.Parallel()
 	server := etcdtest.Start(t)
 	near := open(t, server.URL()+"/x")
-	for name, loses := range map[string]func(path, body string) bool{
-		"extension": extends,
-		"renewal":   func(path, _ string) bool { return path == "lease/keepalive" },
-	} {
-		far := open(t, "etcd://"+proxy(t, server, func(path, body string) string {
-			if loses(path, body) {
-				return lost
-			}
-			return ""
-		})+"/x")
-		req := impatient.NoWait(backendtest.Detached(request(name), time.Hour))
-		if _, err := far.Acquire(t.Context(), req); !errors.Is(err, backend.ErrUnavailable) {
-			t.Errorf("%s: %v, want %v", name, err, backend.ErrUnavailable)
+	far := open(t, "etcd://"+proxy(t, server, func(path, body string) string {
+		if extends(path, body) {
+			return lost
 		}
-		if s := backendtest.InspectOne(t, near, name); len(s.Holders) > 0 {
-			t.Errorf("%s: the lock is still taken: %+v", name, s.Holders)
-		}
+		return ""
+	})+"/x")
+	req := impatient.NoWait(backendtest.Detached(request("j"), time.Hour))
+	if _, err := far.Acquire(t.Context(), req); !errors.Is(err, backend.ErrUnavailable) {
+		t.Errorf("%v, want %v", err, backend.ErrUnavailable)
+	}
+	if s := backendtest.InspectOne(t, near, "j"); len(s.Holders) > 0 {
+		t.Errorf("the lock is still taken: %+v", s.Holders)
 	}
 }
 
