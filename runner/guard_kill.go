@@ -3,7 +3,6 @@ package runner
 import (
 	"os"
 	"slices"
-	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -136,9 +135,9 @@ func (w *guardProcess) roots() []int {
 // kill sends SIGKILL to the processes of the command, and returns them.
 func (w *guardProcess) kill() []proc.Process {
 	victims := w.stopVictims()
-	canExplain := w.orphan && len(victims) > 0 && w.orders.message != ""
+	canExplain := w.orphan && len(victims) > 0 && w.orders.message != "" && w.explained == nil
 	if canExplain && (w.orders.verbose || !w.onlyCommand(victims)) {
-		w.explained.Do(w.explain)
+		w.explain()
 	}
 	w.noteGaps(victims)
 	if refused := w.killer.kill(victims, w.group, w.orders.end); len(refused) > 0 {
@@ -155,26 +154,6 @@ func (w *guardProcess) onlyCommand(victims []proc.Process) bool {
 		return false
 	}
 	return victims[0].PID == w.orders.pid || w.orders.pid == 0 // the parent died before it could send the PID
-}
-
-// explain prints why the command is killed, which the parent can no longer do. A blocked standard error delays it little.
-func (w *guardProcess) explain() {
-	const limit = 20 * time.Millisecond
-	text := []byte(strings.Replace(w.orders.message, MessageTime, time.Now().UTC().Format(time.RFC3339Nano), 1))
-	written := make(chan struct{})
-	go func() {
-		defer close(written)
-		switch {
-		case w.orders.tree && lives(w.tree.root):
-			_, _ = proc.WriteStderr(w.orders.pid, text)
-		case !w.orders.tree && len(w.files) > 0:
-			_, _ = unix.Write(w.files[0], text)
-		}
-	}()
-	select {
-	case <-written:
-	case <-time.After(limit):
-	}
 }
 
 // awaitVictims waits for the end of processes, even if we may not kill them. It returns false if all had ended already.

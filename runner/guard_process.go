@@ -3,7 +3,6 @@ package runner
 import (
 	"os"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -76,8 +75,8 @@ type guardProcess struct {
 
 	killer    killer
 	unlisted  memberSearch
-	explained sync.Once
-	unproven  bool // a process of the command may have survived
+	explained chan struct{} // from explain, and closed once the message is written
+	unproven  bool          // a process of the command may have survived
 }
 
 // resumeLimit bounds how late the guard notices that the machine has resumed: the time-outs of
@@ -100,6 +99,7 @@ func (w *guardProcess) run() {
 			w.killAll()
 			w.startCleanup()
 			w.tree.wakeAncestorsAtEnd()
+			w.awaitMessage()
 			return
 		case reached(boottime.Now(), w.orders.kill):
 			w.killLate()

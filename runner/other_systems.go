@@ -68,6 +68,8 @@ func RestoreSuspend(suspend chan os.Signal) {
 	}()
 }
 
+func prepareStderr(int, []byte) (write func()) { return func() {} }
+
 func forbidForks(int) (undo func()) { return nil }
 
 // filledPipe fails, since the guard process can prove nothing on this system.

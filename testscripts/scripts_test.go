@@ -168,9 +168,6 @@ func TestScripts(t *testing.T) {
 	}
 }
 
-// TestGuardMessage isn't parallel, because the guard waits only 20 ms for its message before it kills the command.
-func TestGuardMessage(t *testing.T) { runScripts(t, scripts(t, "alone"), directory, false) }
-
 // onEveryService lists the scripts of testdata/all that depend most on the service: its leases and its checks.
 var onEveryService = []string{"acquire_release.txtar", "doctor.txtar", "kill_dlock.txtar", "notify.txtar", "takeover.txtar"}
 

@@ -38,7 +38,7 @@ var (
 )
 
 func TestScriptsDeclareLinuxTools(t *testing.T) {
-	for _, path := range slices.Concat(scripts(t, "all"), scripts(t, "alone"), scripts(t, "command"), scripts(t, "file")) {
+	for _, path := range slices.Concat(scripts(t, "all"), scripts(t, "command"), scripts(t, "file")) {
 		script := txtar.Parse([]byte(read(t, path)))
 		for i, line := range strings.Split(string(script.Comment), "\n") {
 			if endOnAMac.MatchString(line) {
