@@ -28,13 +28,14 @@ var labels = sync.OnceValue(func() []label {
 	)
 	return []label{
 		{regexp.MustCompile(`^\s*(?:export )?\w*` + looseName + `=`), wholeValue},
-		{regexp.MustCompile(looseName + `(?:` + quote + `)?\]?\s*=>?\s*`), anyValue},
-		{regexp.MustCompile(looseName + `(?:` + quote + `)?\s*:\s*` + quoted), anyValue},
+		{regexp.MustCompile(looseName + `(?:` + quote + `)?\]?\s*:?=>?\s*`), anyValue},
+		{regexp.MustCompile(looseName + `(?:` + quote + `)?\s*:\s*\[?` + quoted), anyValue},
+		{regexp.MustCompile(`<[\w:-]*` + looseName + `>([^\s<]).*</`), wholeValue},
 		{regexp.MustCompile(`(?i)authorization(?:` + quote + `)?:\s*`), untilCause},
 		{regexp.MustCompile(`(?i)(?:` + phrase + `|identified (?:with \S+ )?(?:by|as))[ (]+` + quoted), anyValue},
 		{regexp.MustCompile(`[{\[ ]\w*` + name + `:([^\s:])`), structValue},
 		{regexp.MustCompile(field + phrase + `["']?: +`), unlessComplaint},
-		{regexp.MustCompile(name + `["']?: +`), lastWord},
+		{regexp.MustCompile(looseName + `["']?: +`), lastWord},
 		{regexp.MustCompile(name + `(?:["']?: *| +["']?)`), randomWord},
 		{regexp.MustCompile(`(?i)\bbearer +`), unlessPlainWord},
 		{regexp.MustCompile(`:(\S+)@tcp\(`), untilHost},

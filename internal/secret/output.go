@@ -54,9 +54,9 @@ func lazily(pattern string) func() *regexp.Regexp {
 }
 
 var (
-	// trace matches a line of "set -x", and captures it up to the first word. A time or unfinished progress may come before
-	// the plus signs, and a position in the script directly after them.
-	trace = lazily(`((?:^|\r|^.{0,20}\d\d:\d\d:\d\d\S* +|\.\.\. *)\++(?:[^\s=]*\d[^\s=]*)? +[^\s=]+[ =]).+`)
+	// trace matches a line of "set -x", and captures it up to the first word. A position in the script may follow the
+	// plus signs, except after a time or another prefix, where "+0100" is a time zone.
+	trace = lazily(`((?:(?:^|\r|\.\.\. *)\++(?:[^\s=]*[\d:][^\s=]*)?|(?:^.{0,20}\d\d:\d\d:\d\d\S*|[:|]) +\++) +[^\s=]+[ =]).+`)
 
 	// argumentList matches a line with a list such as ['mysqldump', '-u', 'ann'], and captures it in three parts. The second has the arguments.
 	argumentList = lazily(`^(.*?\[ ?["'][\w./][\w./-]*["'])(,(?: ?(?:'[^']*'|"[^"]*"|[^'"\]]))*)(\].*)$`)
