@@ -87,7 +87,7 @@ func (r *cronCall) argumentProblem(a *app) lint.Problem {
 	// The check of --output would look at its directory.
 	canCheck := !r.lacks("check", "watch", "json", "format", "interval", "output", "quiet") && (!flags.Changed("output") || isOn(flags, "check"))
 	if err == nil && c.Name() == "inspect" && canCheck {
-		err = c.RunE(c, flags.Args())
+		err = cmp.Or(c.RunE(c, flags.Args()), r.checkService(a.settings))
 	}
 	if err != nil {
 		return r.usageProblem(err)

@@ -152,13 +152,13 @@ func flagBecameName(args []string) bool {
 }
 
 // knows reports whether a setting is known, whether it comes from its flag or from its variable.
-func (r *cronRun) knows(flag string) bool {
+func (r *cronCall) knows(flag string) bool {
 	value, _ := r.variables(variables[flag].name)
 	return !r.lacks(flag) && (lint.Known(value) || r.command.Flags().Changed(flag))
 }
 
 // checkService checks as much of the lock service's settings as it can without opening a file.
-func (r *cronRun) checkService(s settings) error {
+func (r *cronCall) checkService(s settings) error {
 	url, file := s.lookup("backend"), s.lookup("backend-file")
 	switch {
 	case s.path() != "" || !r.knows("backend") || !r.knows("backend-file"):

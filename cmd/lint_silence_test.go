@@ -28,6 +28,16 @@ AT2 job # was: DAILY j -- job => fine
 AT2 dlock dlock inspect --check => fine
 AT2 dlock cd /srv && DAILY j -- job => fine
 AT2 DAILY j -- job 5\% # 100% => fine
+AT2 DAILY check -- dlock inspect --check --notify "$URL" => fine
+AT2 DAILY a -c 'dlock run "$NAME" job' => fine
+AT2 dlock inspect --check -b "$URL" => fine
+AT2 DAILY check -- dlock inspect --chek => error: check: dlock inspect rejects this line: unknown flag --chek
+AT2 DAILY a -c 'cd /srv && dlock run --wiat 1m b job' => error: a: dlock run rejects this line: unknown flag --wiat
+AT2 dlock inspect --check -b rdis://h => error: dlock inspect rejects this line: --backend is not the URL
+AT2 dlock inspect --check --backend-file redis://h => error: dlock inspect rejects this line: --backend-file expects
+AT2 $(which dlock) run j job => warning: the line seems to call dlock
+AT2 "$(command -v dlock)" inspect --check => warning: the line seems to call dlock
+AT2 ${PROGRAM:-dlock} run j job => warning: the line seems to call dlock
 AT2 dlock inspect --chek => error: dlock inspect rejects this line: unknown flag --chek⏎  hint: did you mean: --check
 AT2 dlock inspect --notify "$URL" => error: dlock inspect rejects this line: --notify needs --check
 AT2 dlock inspect --check --notify htps://h => error: dlock inspect rejects this line: --notify: the URL must
@@ -63,6 +73,11 @@ AT2 DAILY j -- job a#b%c => warning: cron cuts
 AT2 cd a && DAILY j -- job⏎AT2 cd b && DAILY j -- job => warning: j: tab:1 has the same lock name and --cron with a different directory
 AT2 cd a && DAILY j -- job⏎5 2 * * * cd b && DAILY j -- job => warning: j: tab:1 has the same
 AT2 SITE=a DAILY j -- job⏎AT2 SITE=b DAILY j -- job => warning: j: tab:1 has the same
+AT2 export SITE=a; DAILY j -- job⏎AT2 export SITE=b; DAILY j -- job => warning: j: tab:1 has the same
+SHELL=/bin/bash⏎AT2 export SITE=a; DAILY j -- job⏎AT2 export SITE=b; DAILY j -- job => warning: j: tab:2 has the same
+AT2 export DLOCK_NAMESPACE=a; DAILY j -- a⏎AT2 export DLOCK_NAMESPACE=b; DAILY j -- b => fine
+AT2 export $(cat a.env); DAILY j -- a⏎AT2 export $(cat b.env); DAILY j -- b => fine
+SHELL=/bin/bash⏎AT2 export $(cat a.env); DAILY j -- a⏎AT2 export $(cat b.env); DAILY j -- b => fine
 AT2 env SITE=a DAILY j -- job⏎AT2 env SITE=b DAILY j -- job => warning: j: tab:1 has the same
 SITE=a⏎AT2 DAILY j -- job⏎SITE=b⏎AT2 DAILY j -- job => warning: j: tab:2 has the same
 AT2 DAILY j -- job <a⏎AT2 DAILY j -- job <b => warning: j: tab:1 has the same

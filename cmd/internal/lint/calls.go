@@ -70,10 +70,14 @@ func (s *search) statement(statement *syntax.Stmt, at position) {
 	case *syntax.Subshell:
 		s.list(c.Stmts, at)
 	case *syntax.DeclClause: // export, as bash reads it
-		s.note(c.Args)
-		s.variables = anyVariables
-		at.conditional = true
-		s.inside(c, at)
+		s.inside(c, position{conditional: true})
+		for _, a := range c.Args {
+			if a.Name == nil { // a flag, or words such as $(cat .env)
+				s.variables = anyVariables
+			} else {
+				s.assign(a.Name.Value, s.valueOf(a))
+			}
+		}
 	case *syntax.TimeClause:
 		s.inside(c, at)
 	default:
@@ -126,17 +130,23 @@ func (s *search) overwritesFile(r *syntax.Redirect) bool {
 	return !isDevice && (r.Op == syntax.RdrOut || r.Op == syntax.RdrAll)
 }
 
-// note adds assignments to the setting.
-func (s *search) note(assignments []*syntax.Assign) {
-	for _, a := range assignments {
-		if a.Name != nil && a.Value != nil {
-			s.setting = s.setting.changed(a.Name.Value, "", s.variables.expand(a.Value.Parts, false))
-		}
+func (s *search) valueOf(a *syntax.Assign) string {
+	if a.Value == nil {
+		return ""
+	}
+	return s.variables.expand(a.Value.Parts, false)
+}
+
+// assign notes an exported variable. Its value counts as unknown, since the assignment may be conditional.
+func (s *search) assign(name, value string) {
+	s.setting = s.setting.changed(name, "", value)
+	s.variables = s.variables.with(name, unknownText)
+	if !Known(name) {
+		s.variables = anyVariables
 	}
 }
 
 func (s *search) simple(c *syntax.CallExpr, at position) {
-	s.note(c.Assigns)
 	args, variables := s.variables.arguments(c.Args), s.variables
 	for _, a := range c.Assigns {
 		value := unknownText
@@ -145,17 +155,22 @@ func (s *search) simple(c *syntax.CallExpr, at position) {
 		}
 		if a.Name != nil {
 			variables = variables.with(a.Name.Value, value)
+			s.setting = s.setting.changed(a.Name.Value, "", s.valueOf(a))
 		}
 	}
 	if len(args) == 0 {
 		s.variables = variables
 		return
 	}
-	if among("cd . source export", args[0]) {
-		s.setting = s.setting.with(args...)
-	}
 	switch args[0] {
-	case ".", "source", "eval", "export", "readonly", "unset", "read":
+	case "cd":
+		s.setting = s.setting.with(args...)
+	case "export":
+		for _, arg := range args[1:] {
+			name, value, _ := strings.Cut(arg, "=")
+			s.assign(name, value)
+		}
+	case ".", "source", "eval", "readonly", "unset", "read":
 		s.variables = anyVariables
 	case "exit", "return", "exec", "set", "kill":
 		s.mayBeOver = true

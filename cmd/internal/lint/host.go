@@ -45,7 +45,7 @@ func (h Host) whyUnread(path string) Problem {
 	return Problem{}
 }
 
-// whyUnsafe returns the warning for a file in Etc that cron distrusts, if this is one. Whoever owns Etc counts as root.
+// whyUnsafe returns the warning for a file in Etc that cron distrusts, if this is one. The owner of Etc counts as root.
 func (h Host) whyUnsafe(path string) Problem {
 	const (
 		writableByOthers = 0o022

@@ -107,14 +107,19 @@ var (
 	plainName = lazyRegexp(`^[\pL\pN_][\pL\pN_./-]*(:[\pL\pN_.-]+)*$`)
 )
 
+// parseCall reads a call of dlock with the parser of its subcommand.
+func (c *checker) parseCall(call call) (run Run, isRun bool, refusal Problem) {
+	if run, isRun = c.ParseRun(call.args[1:], call.variables); isRun {
+		return run, true, Rejection(run.Rejected)
+	}
+	return run, false, c.ParseOther(call.args[1:], call.variables)
+}
+
 // checkCall checks one call of dlock. j is the job of its line.
 func (c *checker) checkCall(l line, j job, call call, cut bool) {
-	run, isRun := c.ParseRun(call.args[1:], call.variables)
-	refusal := Rejection(run.Rejected)
+	run, isRun, refusal := c.parseCall(call)
 	if isRun {
 		c.Jobs++
-	} else {
-		refusal = c.ParseOther(call.args[1:], call.variables)
 	}
 	if plainName().MatchString(run.Name) {
 		j.at.lock = run.Name

@@ -90,7 +90,7 @@ func (h Host) Tables(user string) (tables []Table, failures []error) {
 	return tables, failures
 }
 
-// noTable matches what crontab -l says to a user who has no table, or may not have one.
+// noTable matches what crontab -l says if the user has no crontab, or isn't allowed to have one.
 var noTable = lazyRegexp(`no crontab|No such file|not allowed to use`)
 
 // isAbsent includes files that are closed to the user. Hardened hosts always have some, and no alarm could end there.

@@ -158,6 +158,12 @@ func (c *checker) commandProblems(j job) (problems []Problem) {
 		}
 	}
 	calls := command.withInner()
+	for _, inner := range calls {
+		if inner.program() == "dlock" { // such as a check that runs as a periodic job
+			_, _, refusal := c.parseCall(inner)
+			problems = append(problems, refusal)
+		}
+	}
 	if last := calls[len(calls)-1]; last.fallback && among("echo printf", last.program()) {
 		problems = append(problems, Problem{Text: "|| echo hides the job's exit code, so a failure counts as a success", Hint: "remove it, and let dlock inspect --check report failures"})
 	}

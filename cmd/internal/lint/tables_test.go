@@ -78,7 +78,6 @@ func TestTablesOfEachFormat(t *testing.T) {
 		{UserFormat, at2 + "dlock run --retry-failed j a\n5 2 * * * dlock run j b\n", "tab:2: warning: j: tab:1 has the same"},
 		{UserFormat, at2 + "dlock run j a\n5 2 * * * dlock run --retry-failed j b\n", "tab:2: warning: j: tab:1 has the same"},
 		{UserFormat, at2 + "dlock run j a\n5 2 * * * dlock run j b\n", "tab:2: error: j: tab:1 has the same"},
-		{UserFormat, "SHELL=/bin/bash\n" + at2 + "export S=a; " + job + "\n" + at2 + "export S=b; " + job + "\n", "tab:3: warning: j: tab:2 has the same"},
 	} {
 		t.Run(c.text, func(t *testing.T) {
 			expect(t, plainLinter(t).Check(Table{Name: "tab", Text: c.text, Format: c.format, Owner: "app"}), c.want)

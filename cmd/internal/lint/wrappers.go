@@ -90,10 +90,7 @@ func (c call) startsItsArguments() bool {
 // unwrap returns the command of a wrapper.
 func (c call) unwrap() (inner call, ok bool) {
 	w, ok := wrapperNamed(c.program())
-	if !ok {
-		return inner, false
-	}
-	if !c.startsItsArguments() {
+	if !ok || !c.startsItsArguments() {
 		return inner, false
 	}
 	if among("sudo doas runuser", c.program()) {
@@ -114,7 +111,7 @@ func (c call) unwrap() (inner call, ok bool) {
 		case assigns:
 			c.variables = c.variables.with(name, value)
 		default:
-			if among("env sudo doas runuser", c.program()) {
+			if c.program() == "env" {
 				c.setting = c.setting.with(c.args[1:i]...)
 			}
 			c.args = c.args[i:]
