@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/dlock/dlock/internal/boottime"
 	"github.com/dlock/dlock/internal/integration"
 )
 
@@ -252,15 +253,25 @@ func TestForegroundWithoutProc(t *testing.T) {
 	term.await("code=137")
 }
 
-// A busy machine may delay any one try, so the fastest counts.
-func TestLateDaemonIsNoticedSoon(t *testing.T) {
+func TestLateDaemonEndsTheRun(t *testing.T) {
 	t.Parallel()
 	integration.Needs(t, "setsid")
-	eventually(t, "a run that ends soon after its daemon has detached", func() bool {
-		r := newRun(t, "", "sh", "-c", "(sleep 0.1; exec setsid sleep 301) &")
-		r.begin()
-		began := time.Now()
-		r.finish()
-		return time.Since(began) < 900*time.Millisecond
-	})
+	r := newRun(t, "", "sh", "-c", "(sleep 0.1; exec setsid sleep 301) &")
+	r.begin()
+	r.finish()
+	r.has("sleep 301")
+}
+
+func TestLateDaemonIsNoticedSoon(t *testing.T) {
+	t.Parallel()
+	if pause := backgroundPause(100 * time.Millisecond); pause > 50*time.Millisecond {
+		t.Errorf("100 ms after the command's end, the pause is %v", pause)
+	}
+	if pause := backgroundPause(time.Hour); pause > time.Second {
+		t.Errorf("an hour after the command's end, the pause is %v", pause)
+	}
+	ended := child{exited: true, exitedAt: boottime.Now()}
+	if running := new(child); ended.pause() >= running.pause() {
+		t.Errorf("the pause is still %v after the command's end", ended.pause())
+	}
 }
