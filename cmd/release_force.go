@@ -141,7 +141,7 @@ func (a *app) confirm(name string, h backend.Holder) error {
 	a.ui.Ask(fmt.Sprintf("%s: %s. Take the lock away? [y/N] ", name, status.DescribeHolder(h)))
 	answer, _ := bufio.NewReader(a.stdin).ReadString('\n')
 	if answer = strings.ToLower(strings.TrimSpace(answer)); answer != "y" && answer != "yes" {
-		return &exitError{code: exitUsage, lock: name, msg: "cancelled, nothing was changed"}
+		return &exitError{code: exitUsage, lock: name, msg: "canceled, nothing was changed"}
 	}
 	return nil
 }

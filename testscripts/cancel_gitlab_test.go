@@ -78,7 +78,7 @@ func TestWaiterGivesUpWithItsGitLabJob(t *testing.T) {
 		"acquire --pid --pool": `sh -c 'dlock acquire --pid $$ --pool site sites && echo deployed'`,
 	}, func(t *testing.T, line string) {
 		j := cancelWaiter(t, line)
-		if log := j.await("exit code"); !strings.Contains(log, "GitLab job was cancelled or has ended\nexit code 129") {
+		if log := j.await("exit code"); !strings.Contains(log, "GitLab job was canceled or has ended\nexit code 129") {
 			t.Errorf("want the cause, and the exit code of SIGHUP:\n%s", log)
 		}
 		paste(t, j.dir, j.dir, "dlock release --token-file token site; dlock run --wait 1m --also sites site true")

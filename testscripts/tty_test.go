@@ -226,7 +226,7 @@ func TestTerminalAsksBeforeForce(t *testing.T) {
 	term.typed("dlock release --force j ${token%%-*}\n")
 	term.await("testing", "Take the lock away? [y/N] ")
 	term.typed("n\n")
-	term.await("cancelled, nothing was changed", prompt)
+	term.await("canceled, nothing was changed", prompt)
 	term.typed("dlock release --force j ${token%%-*}; echo code $?\n")
 	term.await("Take the lock away? [y/N] ")
 	term.typed("y\n")

@@ -38,7 +38,7 @@ func (w *Wait) checkJobShell() error {
 	if w.shell.PID == 0 || !hasEnded(w.shell) {
 		return nil
 	}
-	return &SignalError{Signal: syscall.SIGHUP, Reason: "stopped waiting because the GitLab job was cancelled or has ended"}
+	return &SignalError{Signal: syscall.SIGHUP, Reason: "stopped waiting because the GitLab job was canceled or has ended"}
 }
 
 func hasEnded(p proc.Process) bool {
