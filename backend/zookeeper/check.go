@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"net"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -13,18 +11,21 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 var _ backend.Checker = (*Backend)(nil)
 
 // Check checks the limits of sessions, the servers of the ensemble, and the clock.
 func (b *Backend) Check(ctx context.Context, ttl time.Duration) []backend.Check {
-	checks := slices.Concat(b.opts.checkPath(), []backend.Check{b.checkSession(ctx, ttl)}, b.checkServers(ctx))
+	checks := append(b.opts.checkPath(), b.checkSession(ctx, ttl))
 	s, err := b.shared()
 	if err != nil {
 		return append(checks, backend.Problem("quorum", backend.Fail, "look at the servers' logs", "%v", err))
 	}
-	checks = append(checks, b.checkQuorum(ctx, s))
+	members := b.checkQuorum(ctx, s) // first, since it shows how slow the servers are
+	checks = append(checks, b.checkServers(ctx, retry.Timeout(s.address(), handshakeDue))...)
+	checks = append(checks, members)
 	if now, err := b.serverClock(ctx, s); err == nil {
 		checks = append(checks, backend.ClockCheck(time.UnixMilli(now.Mtime), time.Now()))
 	}
@@ -39,10 +40,10 @@ func (b *Backend) checkSession(ctx context.Context, ttl time.Duration) backend.C
 		return backend.Problem(check, backend.Fail, "look at the servers' logs", "%v", err)
 	}
 	defer b.end(s)
-	granted, err := s.granted(ctx)
-	for round := 0; round < 4 && backend.Retryable(err); round++ { // each allows a slower handshake
-		granted, err = s.granted(ctx)
-	}
+	ctx, cancel := retry.WithTimeout(ctx, retry.LongTimeout)
+	defer cancel()
+	err = s.awaitConnection(ctx, nil)
+	granted := s.timeout()
 	switch {
 	case err != nil:
 		return backend.Problem(check, backend.Fail, "look at the servers' logs", "%v", err)
@@ -94,12 +95,12 @@ func quorum(voters, named int) backend.Check {
 }
 
 // checkServers asks each server of the URL for its role. Servers do not tell that over TLS.
-func (b *Backend) checkServers(ctx context.Context) (checks []backend.Check) {
+func (b *Backend) checkServers(ctx context.Context, timeout time.Duration) (checks []backend.Check) {
 	if b.opts.TLS != nil {
 		return nil
 	}
 	for _, addr := range b.opts.Addrs {
-		if role, _ := serverState(ctx, addr, "Mode: "); role != "" {
+		if role, _ := b.serverState(ctx, addr, "Mode: ", timeout); role != "" {
 			checks = append(checks, backend.Good("server", "%s serves as %s", addr, role))
 			continue
 		}
@@ -117,7 +118,7 @@ func (b *Backend) Requests(ctx context.Context) (uint64, error) {
 	}
 	var sum uint64
 	for _, addr := range b.opts.Addrs {
-		text, err := serverState(ctx, addr, "Received: ")
+		text, err := b.serverState(ctx, addr, "Received: ", retry.LongTimeout)
 		if err != nil {
 			return 0, fmt.Errorf("%w: %s: srvr: %w", backend.ErrUnavailable, addr, err)
 		}
@@ -132,19 +133,23 @@ func (b *Backend) Requests(ctx context.Context) (uint64, error) {
 
 // serverState returns a value from the answer to the command srvr, which every server allows. The client
 // library cannot read the answers of newer servers.
-func serverState(ctx context.Context, addr, name string) (string, error) {
-	c, err := (&net.Dialer{Timeout: handshakeLimit}).DialContext(ctx, "tcp", addr)
+func (b *Backend) serverState(ctx context.Context, addr, name string, timeout time.Duration) (string, error) {
+	ctx, cancel := retry.WithTimeout(ctx, timeout)
+	defer cancel()
+	c, err := b.connect(ctx, addr)
 	if err != nil {
 		return "", err
 	}
 	defer c.Close()
-	_ = c.SetDeadline(time.Now().Add(handshakeLimit)) // fails only for a closed connection
+	context.AfterFunc(ctx, func() { c.Close() })
+	r := retry.Sent(ctx, addr)
 	if _, err := io.WriteString(c, "srvr"); err != nil {
 		return "", err
 	}
 	text, err := io.ReadAll(io.LimitReader(c, 64<<10))
 	for line := range strings.Lines(string(text)) {
 		if value, found := strings.CutPrefix(line, name); found {
+			r.Answered()
 			return strings.TrimSpace(value), nil
 		}
 	}

@@ -1,26 +1,23 @@
 package zookeeper
 
 import (
-	"os"
 	"testing"
 	"testing/synctest"
 	"time"
 )
 
-// During an election, two servers refuse at once, and the former leader is silent.
-func TestHolderSkipsTheSilentServerForAWhile(t *testing.T) {
+// The end of a round would make a start with --no-wait give up, and a holder pause.
+func TestServerThatAProbeFoundIsTriedAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &session{}
-		s.holds.Store(true)
+		s := &session{unreachable: make(chan struct{}, 1)}
 		h := &hosts{s: s, servers: []string{"a", "b", "c"}}
-		silent, _ := h.Next()
-		s.handshakeFailed(os.ErrDeadlineExceeded)
-		began := time.Now()
-		for server := ""; server != silent && time.Since(began) < time.Minute; s.handshakeFailed(notServing) {
-			server, _ = h.Next()
+		for range h.servers {
+			h.Next()
 		}
-		if took := time.Since(began); took < electionTime || took > electionTime+time.Second {
-			t.Errorf("the silent server was tried again after %v, want %v", took, electionTime)
+		s.nextServer.Store(new("c"))
+		began := time.Now()
+		if next, _ := h.Next(); next != "c" || time.Since(began) > 0 || len(s.unreachable) > 0 {
+			t.Errorf("tried %s after %v, unreachable: %v", next, time.Since(began), len(s.unreachable) > 0)
 		}
 	})
 }

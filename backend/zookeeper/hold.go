@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/go-zookeeper/zk"
@@ -27,9 +28,17 @@ type hold struct {
 
 	confirmed chan struct{} // closed when no request of take is pending
 
+	renewed atomic.Pointer[renewal] // the latest, or nil
+
 	mu      sync.Mutex
 	data    entryData // what the entry's first node contains
 	version int32     // of that node
+}
+
+// renewal is an acknowledged write of the entry's node.
+type renewal struct {
+	version int32
+	lease   backend.Lease
 }
 
 var (
@@ -79,13 +88,10 @@ func (h *hold) awaitConfirmation(ctx context.Context) error {
 // Renew writes the entry's node. An acknowledged write proves that the session is alive, which a read does
 // not. If somebody else has written the node, the lock may have been revoked.
 func (h *hold) Renew(ctx context.Context) (backend.Lease, error) {
-	if _, why := h.s.isUp(); isRejection(why) {
-		// The request waits for a connection, so it succeeds just after an election. It must end in time to say why it failed.
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, min(electionTime, h.s.timeout()/16))
-		defer cancel()
-	}
 	err := h.awaitConfirmation(ctx)
+	if err == nil {
+		err = h.awaitServer(ctx)
+	}
 	for err == nil {
 		data, version := h.stored()
 		if data.Revoked {
@@ -95,8 +101,14 @@ func (h *hold) Renew(ctx context.Context) (backend.Lease, error) {
 		var stat *zk.Stat
 		if stat, err = h.rewrite(ctx, h.entry, data, version); err == nil {
 			h.learn(data, stat.Version)
-			return h.s.lease(sent), nil
-		} else if is(err, zk.ErrBadVersion) {
+			lease := h.s.lease(sent)
+			h.renewed.Store(&renewal{stat.Version, lease})
+			return lease, nil
+		}
+		if is(err, zk.ErrBadVersion) {
+			if other := h.renewed.Load(); other != nil && other.version > version { // renewals overlap on a slow server
+				return other.lease, nil
+			}
 			err = h.reread(ctx)
 		}
 	}
@@ -104,6 +116,17 @@ func (h *hold) Renew(ctx context.Context) (backend.Lease, error) {
 		err = h.b.noAnswer(why, zk.ErrNoServer) // package renew would not show the reason of a timeout
 	}
 	return backend.Lease{}, h.b.ended(storedEntry{}, err)
+}
+
+// awaitServer waits for a connection while the servers reject the session, so that a renewal succeeds just after an election.
+// It ends once the next renewal has taken over, which is in time to tell the user the reason.
+func (h *hold) awaitServer(ctx context.Context) error {
+	if _, why := h.s.isUp(); !isRejection(why) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, backend.Lease{TTL: h.s.timeout()}.RetryEvery())
+	defer cancel()
+	return h.s.awaitConnection(ctx, nil)
 }
 
 // ended returns backend.ErrLost or backend.ErrRevoked if the result of reading the entry's node means that.

@@ -101,6 +101,9 @@ func (l lock) multi(ctx context.Context, changes ...any) ([]zk.MultiResponse, er
 		}
 		return results, err
 	})
+	if err == nil {
+		l.s.moved.Store(false)
+	}
 	refused, ok := errors.AsType[*refusedChange](err)
 	if !ok {
 		return results, err

@@ -1,6 +1,7 @@
 package zookeeper
 
 import (
+	"context"
 	"errors"
 
 	"github.com/go-zookeeper/zk"
@@ -14,10 +15,10 @@ var errLoginRequired = errors.New("the server requires a login")
 
 // sendToAnyServer sends a request. If a server requires another kind of login, the session moves on to the next one, which
 // may not have that setting yet. The error is errLoginRequired once there was a refusal for each server.
-func sendToAnyServer[T any](s *session, send func(*zk.Conn) (T, error)) (T, error) {
+func sendToAnyServer[T any](ctx context.Context, s *session, send func(*zk.Conn) (T, error)) (T, error) {
 	for range s.b.opts.Addrs {
 		refusals, breaks := s.refusals.Load(), s.breaks.Load()
-		v, err := request(s, send)
+		v, err := request(ctx, s, send)
 		ignored := is(err, zk.ErrConnectionClosed) && s.refusals.Load() > refusals && s.breaks.Load() == breaks
 		if !ignored && !hasCode(err, codeLoginRequired) {
 			return v, err

@@ -74,13 +74,19 @@ func (b *Backend) SwapPeriod(ctx context.Context, name string, old backend.Perio
 // makePeriods creates the node above all periods. It gets the ACL of the node above all runs, which an administrator may have
 // opened for several users. Otherwise it would belong to the first of them.
 func (l lock) makePeriods(ctx context.Context) error {
-	err := do(ctx, l.s, func(c *zk.Conn) error {
+	acl, err := call(ctx, l.s, func(c *zk.Conn) ([]zk.ACL, error) {
 		acl, _, err := c.GetACL(path.Dir(l.runs))
-		hidden := func(a zk.ACL) bool { return a.Scheme == "digest" && strings.HasSuffix(a.ID, ":x") } // without the right admin
-		if err != nil || slices.ContainsFunc(acl, hidden) {
-			acl = l.b.opts.acl()
-		}
-		_, err = c.Create(path.Dir(l.period), nil, zk.FlagPersistent, acl)
+		return acl, err
+	})
+	if err != nil && !backend.Unchanged(err) {
+		return err
+	}
+	hidden := func(a zk.ACL) bool { return a.Scheme == "digest" && strings.HasSuffix(a.ID, ":x") } // without the right admin
+	if err != nil || slices.ContainsFunc(acl, hidden) {
+		acl = l.b.opts.acl()
+	}
+	err = do(ctx, l.s, func(c *zk.Conn) error {
+		_, err := c.Create(path.Dir(l.period), nil, zk.FlagPersistent, acl)
 		return err
 	})
 	if err == nil || is(err, zk.ErrNodeExists) {

@@ -8,6 +8,9 @@ import (
 	"time"
 
 	"github.com/go-zookeeper/zk"
+
+	"github.com/dlock/dlock/internal/dial"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 // login remembers the credentials that a session has sent.
@@ -19,14 +22,14 @@ type login struct {
 
 // logIn sends the present credentials, unless the server knows them. It keeps earlier ones, with which the session
 // has created its nodes. A wrong password is not an error here, but has no rights.
-func (s *session) logIn() error {
+func (s *session) logIn(ctx context.Context) error {
 	s.login.mu.Lock()
 	defer s.login.mu.Unlock()
 	now := s.b.login.Load()
 	if now.Auth == s.login.sent {
 		return s.login.refusal
 	}
-	err := s.conn.AddAuth(now.AuthScheme, []byte(now.Auth))
+	_, err := roundTrip(ctx, s, func(c *zk.Conn) (any, error) { return nil, c.AddAuth(now.AuthScheme, []byte(now.Auth)) })
 	if err == nil || is(err, zk.ErrAuthFailed) {
 		s.login.sent, s.login.refusal = now.Auth, err
 	}
@@ -34,38 +37,80 @@ func (s *session) logIn() error {
 }
 
 // request sends a request after the credentials. If the server refuses them, and there are new ones, it sends both again.
-func request[T any](s *session, send func(*zk.Conn) (T, error)) (T, error) {
+func request[T any](ctx context.Context, s *session, send func(*zk.Conn) (T, error)) (T, error) {
 	var none T
-	if err := s.logIn(); err != nil {
+	if err := s.logIn(ctx); err != nil {
 		return none, err
 	}
 	used := s.b.login.Load().Auth
-	v, err := send(s.conn)
+	v, err := roundTrip(ctx, s, send)
 	if !is(err, zk.ErrNoAuth) {
 		return v, err
 	}
-	if s.b.refresh(); s.b.login.Load().Auth == used || s.logIn() != nil {
+	if s.b.refresh(); s.b.login.Load().Auth == used || s.logIn(ctx) != nil {
 		return none, err
 	}
-	return send(s.conn)
+	return roundTrip(ctx, s, send)
 }
 
-// call sends a request and waits for the answer until ctx ends. The client library takes no context.
+// roundTrip sends one request, and reports its answer to package retry. It outlasts ctx, since the client library takes no context.
+func roundTrip[T any](ctx context.Context, s *session, send func(*zk.Conn) (T, error)) (T, error) {
+	r := retry.Sent(ctx, s.address())
+	v, err := send(s.conn)
+	if answered(err) {
+		r.Answered()
+	}
+	return v, err
+}
+
+// awaitConnection waits until a server has accepted the session. If giveUp is not nil, a value from it ends the wait too.
+func (s *session) awaitConnection(ctx context.Context, giveUp <-chan struct{}) error {
+	s.mu.Lock()
+	if !s.up && s.cameUp == nil {
+		s.cameUp = make(chan struct{})
+	}
+	cameUp, server := s.cameUp, s.server
+	s.mu.Unlock()
+	if s.hasEnded() {
+		return s.expiredError()
+	}
+	if cameUp == nil {
+		return nil
+	}
+	r := retry.Sent(ctx, server)
+	cause := error(zk.ErrNoServer)
+	select {
+	case <-cameUp:
+		r.Progressed() // the time includes that of an outage
+		return nil
+	case <-s.ended:
+		return s.expiredError()
+	case <-giveUp:
+	case <-ctx.Done():
+		cause = context.Cause(ctx)
+	}
+	_, why := s.isUp()
+	return s.b.noAnswer(cmp.Or(why, dial.Unresolved(s.address())), cause)
+}
+
+func (s *session) expiredError() error { return s.b.translate(zk.ErrSessionExpired, nil) }
+
+// call sends a request and waits for the answer until ctx ends. It waits for a connection itself, because the client
+// library would still send a request long after it was given up.
 func call[T any](ctx context.Context, s *session, send func(*zk.Conn) (T, error)) (T, error) {
 	type result struct {
 		value T
 		err   error
 	}
 	var none T
-	expired := func() error { return s.b.translate(zk.ErrSessionExpired, nil) }
-	if s.hasEnded() {
-		return none, expired()
+	if err := s.awaitConnection(ctx, nil); err != nil {
+		return none, err
 	}
 	done := make(chan result, 1)
 	returned := s.notePending()
 	go func() {
 		defer returned()
-		v, err := sendToAnyServer(s, send)
+		v, err := sendToAnyServer(ctx, s, send)
 		done <- result{v, err}
 	}()
 	select {
@@ -74,12 +119,12 @@ func call[T any](ctx context.Context, s *session, send func(*zk.Conn) (T, error)
 			return r.value, r.err
 		}
 		if s.hasEnded() && !answered(r.err) {
-			return none, expired()
+			return none, s.expiredError()
 		}
 		_, why := s.isUp()
 		return none, s.b.translate(r.err, why)
 	case <-s.ended:
-		return none, expired()
+		return none, s.expiredError()
 	case <-ctx.Done():
 		up, why := s.isUp()
 		if up {
@@ -207,18 +252,10 @@ func (s *session) granted(ctx context.Context) (time.Duration, error) {
 		return s.timeout(), nil
 	default:
 	}
-	cause := error(zk.ErrNoServer)
-	select {
-	case <-s.greeted:
-		return s.timeout(), nil
-	case <-s.ended:
-		return 0, s.b.translate(zk.ErrSessionExpired, nil)
-	case <-s.unreachable:
-	case <-ctx.Done():
-		cause = context.Cause(ctx)
+	if err := s.awaitConnection(ctx, s.unreachable); err != nil {
+		return 0, err
 	}
-	_, why := s.isUp()
-	return 0, s.b.noAnswer(why, cause)
+	return s.timeout(), nil
 }
 
 func (s *session) timeout() time.Duration {

@@ -1,7 +1,9 @@
 package zookeeper
 
 import (
+	"context"
 	"math"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -24,7 +26,7 @@ type session struct {
 	refusals atomic.Int64 // connections that have ended after codeLoginRequired
 	breaks   atomic.Int64 // connections that have ended in another way
 
-	moved      atomic.Bool            // the session has left a silent server since its last renewal
+	moved      atomic.Bool            // the session has left a silent server since its last acknowledged write
 	nextServer atomic.Pointer[string] // the server to which it is moving, or nil
 
 	uses      map[*use]bool // changes need both mu and the mutex of the Backend
@@ -44,15 +46,16 @@ type session struct {
 	watched map[string]bool        // paths that the client library watches
 	pending map[chan struct{}]bool // for each request without an answer, closed when it has one
 
-	timedOut  bool // the last handshake took too long
-	slowDials int  // number of such handshakes
+	server   string             // the address of the latest connection, which may still be in the making; at first, all of them
+	stopDial context.CancelFunc // gives up making it; nil before the first
+	cameUp   chan struct{}      // closed when up is set next; nil unless a request waits for that
 }
 
 // open starts a session. The server may grant another timeout.
 func (b *Backend) open(timeout time.Duration) (*session, error) {
 	const sendBuffer = 256 << 10 // bytes, more than any of our requests
 	s := &session{
-		b: b, asked: timeout, uses: map[*use]bool{}, pending: map[chan struct{}]bool{}, unreachable: make(chan struct{}, 1),
+		b: b, server: strings.Join(b.opts.Addrs, ","), asked: timeout, uses: map[*use]bool{}, pending: map[chan struct{}]bool{}, unreachable: make(chan struct{}, 1),
 		hurry: make(chan struct{}), greeted: make(chan struct{}), ended: make(chan struct{}), watched: map[string]bool{},
 	}
 	timeout = min(timeout, math.MaxInt32*time.Millisecond)
@@ -118,6 +121,10 @@ func (s *session) event(e zk.Event) {
 		switch e.State {
 		case zk.StateHasSession:
 			s.up = !s.hasEnded()
+			if s.cameUp != nil {
+				close(s.cameUp)
+				s.cameUp = nil
+			}
 		case zk.StateExpired:
 			s.expire()
 		case zk.StateDisconnected:
@@ -183,6 +190,13 @@ func (s *session) isUp() (bool, error) {
 	return s.up, s.dialErr
 }
 
+// address returns the server to which the session is connected, or tries to connect.
+func (s *session) address() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.server
+}
+
 // close ends the session on the server, which then deletes its ephemeral nodes.
 func (s *session) close() {
 	if up, _ := s.isUp(); up {
@@ -198,6 +212,9 @@ func (s *session) close() {
 func (s *session) abandon() {
 	s.mu.Lock()
 	s.markEnded()
+	if s.stopDial != nil {
+		s.stopDial()
+	}
 	w := s.wire
 	s.mu.Unlock()
 	if w != nil {

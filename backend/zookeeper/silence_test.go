@@ -124,3 +124,23 @@ func TestFirstLeaseAfterAWaitIsNotUsedUp(t *testing.T) {
 	}
 	backendtest.MustRelease(t, next)
 }
+
+// The holder knows only quick answers, and each new connection takes longer than a short probe waits.
+func TestHolderReconnectsToASlowServer(t *testing.T) {
+	t.Parallel()
+	server := zktest.Start(t)
+	for name, lose := range map[string]func(*relay.Relay){"reset": (*relay.Relay).Cut, "silent": (*relay.Relay).Hole} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			quick, slow := relay.New(t, server.Addr()), relay.New(t, server.Addr())
+			slow.DelayReplies(1300 * time.Millisecond)
+			balancer := relay.New(t, quick.Addr())
+			h := backendtest.MustAcquire(t, dial(t, "zk://"+balancer.Addr()+"/"+name), exclusive(longTTL))
+			balancer.Route(slow.Addr())
+			lose(quick)
+			renewsSoon(t, h)
+			slow.Pass()
+			backendtest.MustRelease(t, h)
+		})
+	}
+}

@@ -10,15 +10,16 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/internal/boottime"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 // wire is a connection between the client library and a server. It reads the frames that pass, since the
-// library does not report the granted timeout, or when an answered request was sent. It also limits the
-// handshake, which the library does not.
+// library does not report the granted timeout, or when an answered request was sent.
 type wire struct {
 	net.Conn
-	s     *session
-	limit time.Time // of the handshake
+	s        *session
+	address  string
+	greeting retry.Request
 
 	mu      sync.Mutex
 	sent    []boottime.Instant // requests without an answer
@@ -27,6 +28,7 @@ type wire struct {
 	rest    int    // number of its bytes to skip
 
 	watching chan struct{} // closed when the library has set its watches again, or nil if there is nothing to wait for
+	loggedIn bool          // the library has moved on from sending its credentials
 	closed   bool
 	refused  bool // the server has answered with codeLoginRequired
 
@@ -38,8 +40,11 @@ type wire struct {
 func (w *wire) Write(b []byte) (int, error) {
 	w.mu.Lock()
 	w.sent = append(w.sent, w.s.b.clock())
-	if w.greeted && isSetWatches(b) {
+	if w.greeted && hasType(b, setWatches) {
 		w.stopWaiting()
+	}
+	if w.greeted && !hasType(b, setAuth) {
+		w.loggedIn = true
 	}
 	if w.greeted && !w.closed {
 		w.schedulePing()
@@ -67,23 +72,23 @@ func (w *wire) schedulePing() {
 	})
 }
 
-// Read receives part of a frame. After a reconnection, it first waits until the library has set its watches
+// Read receives part of a frame. After a reconnection, it holds that back until the library has set its watches
 // again. The library asks for the changes since the latest answer, and reads its number without a lock. A new
-// answer at that moment would make it miss changes.
+// answer at that moment would make it miss changes. The answer to a login has no such number.
 func (w *wire) Read(b []byte) (int, error) {
+	n, err := w.Conn.Read(b)
 	w.mu.Lock()
 	watching := w.watching
-	if len(w.frame) > 0 || w.rest > 0 {
+	if len(w.frame) > 0 || w.rest > 0 || !w.loggedIn {
 		watching = nil
 	}
 	w.mu.Unlock()
-	if watching != nil {
+	if watching != nil && err == nil {
 		select {
 		case <-watching:
-		case <-time.After(handshakeLimit):
+		case <-time.After(handshakeDue):
 		}
 	}
-	n, err := w.Conn.Read(b)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.scan(b[:n])
@@ -93,8 +98,6 @@ func (w *wire) Read(b []byte) (int, error) {
 		return 0, notZooKeeper
 	case (err == io.EOF || errors.Is(err, syscall.ECONNRESET)) && !w.greeted && !w.closed:
 		w.s.rejected(notServing)
-	case err != nil && !w.greeted:
-		w.s.handshakeFailed(err)
 	}
 	return n, err
 }
@@ -126,20 +129,15 @@ func (w *wire) stopWaiting() {
 	}
 }
 
-// isSetWatches reports whether a request sets watches again. Its type follows its length and its number.
-func isSetWatches(frame []byte) bool {
-	const setWatches = 101
-	return len(frame) >= 12 && binary.BigEndian.Uint32(frame[8:]) == setWatches
-}
+// Types of requests.
+const (
+	setAuth    = 100
+	setWatches = 101
+)
 
-// SetReadDeadline sets the deadline, but not beyond the limit of the handshake.
-func (w *wire) SetReadDeadline(t time.Time) error {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if !w.greeted && (t.IsZero() || t.After(w.limit)) {
-		t = w.limit
-	}
-	return w.Conn.SetReadDeadline(t)
+// hasType reports whether a request has this type, which follows its length and its number.
+func hasType(frame []byte, requestType uint32) bool {
+	return len(frame) >= 12 && binary.BigEndian.Uint32(frame[8:]) == requestType
 }
 
 // headSize is the number of bytes that received needs of a frame, including the 4 bytes of its length. No answer
@@ -184,6 +182,8 @@ func (w *wire) received(body []byte) {
 		return
 	}
 	w.greeted = true
+	w.greeting.Answered()
+	w.expectAnswer()
 	if w.s.hasWatches() && !w.closed {
 		w.watching = make(chan struct{})
 	}

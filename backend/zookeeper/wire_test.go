@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/internal/boottime"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 // frame returns a frame of the server with more bytes after the first 16.
@@ -36,7 +37,7 @@ func TestWireReadsAlong(t *testing.T) {
 		now := at(0)
 		b := &Backend{clock: func() boottime.Instant { return now }}
 		s := &session{b: b, greeted: make(chan struct{}), ended: make(chan struct{})}
-		w := &wire{s: s}
+		w := &wire{greeting: retry.Sent(t.Context(), ""), s: s}
 		for i := range 4 {
 			w.sent = append(w.sent, at(float64(i)))
 		}
@@ -63,7 +64,7 @@ func FuzzWire(f *testing.F) {
 		b := &Backend{clock: boottime.Now}
 		s := &session{b: b, id: 1, greeted: make(chan struct{}), ended: make(chan struct{})}
 		close(s.ended) // otherwise the session would close its connection, and has none
-		w := &wire{s: s, sent: make([]boottime.Instant, 3)}
+		w := &wire{greeting: retry.Sent(t.Context(), ""), s: s, sent: make([]boottime.Instant, 3)}
 		for ; len(data) > size; data = data[size:] {
 			w.scan(data[:size])
 		}
@@ -91,7 +92,7 @@ func TestWireHoldsAnswersUntilWatchesAreSet(t *testing.T) {
 			go io.Copy(io.Discard, theirs)
 			s := &session{b: &Backend{clock: boottime.Now}, greeted: make(chan struct{}), ended: make(chan struct{})}
 			s.watched = map[string]bool{"/x": true}
-			w := &wire{Conn: ours, s: s, sent: make([]boottime.Instant, 1)}
+			w := &wire{Conn: ours, greeting: retry.Sent(t.Context(), ""), s: s, sent: make([]boottime.Instant, 1)}
 			w.scan(frame(0, 10_000, 0x1234, 21))
 			read := make(chan struct{})
 			go func() { w.Read(make([]byte, 4)); close(read) }()

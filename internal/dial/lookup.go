@@ -90,6 +90,18 @@ func (h *host) resolve(ctx context.Context) ([]string, error) {
 	}
 }
 
+// Unresolved returns a *net.DNSError if connections to address are still waiting for the first addresses of its host.
+func Unresolved(address string) error {
+	name, _, _ := net.SplitHostPort(address)
+	h := hostNamed(name)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.next == nil || len(h.last.addrs) > 0 {
+		return nil
+	}
+	return &net.DNSError{Err: "no answer yet", Name: name, IsTimeout: true}
+}
+
 // ask starts a lookup, unless one has only just begun.
 func (h *host) ask() (next *answer, last answer) {
 	h.mu.Lock()

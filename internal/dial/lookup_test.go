@@ -24,3 +24,18 @@ func TestFamiliesTakeTurns(t *testing.T) {
 		}
 	}
 }
+
+func TestUnresolvedNamesAHangingLookup(t *testing.T) {
+	answer := make(chan []string)
+	h := &host{name: "hanging.test", lookUp: func(string) ([]string, error) { return <-answer, nil }}
+	hosts.Store(h.name, h)
+	next, _ := h.ask()
+	if err := Unresolved("hanging.test:1"); err == nil {
+		t.Error("no error during the lookup")
+	}
+	answer <- []string{"127.0.0.1"}
+	<-next.ready
+	if err := Unresolved("hanging.test:1"); err != nil {
+		t.Errorf("after the lookup: %v", err)
+	}
+}
