@@ -1,7 +1,9 @@
 package zookeeper
 
 import (
+	"cmp"
 	"context"
+	"sync/atomic"
 	"time"
 
 	"github.com/go-zookeeper/zk"
@@ -21,6 +23,12 @@ type detachedHold struct {
 	fence uint64
 	ttl   time.Duration
 	lease backend.Lease // as granted, or zero after Attach
+
+	seen *atomic.Pointer[sighting] // the entry as it was last, which saves reading it; nil inside if it is unknown
+}
+
+func (l lock) newDetachedHold(e entry, ttl time.Duration) *detachedHold {
+	return &detachedHold{lock: l, entry: e, ttl: ttl, seen: new(atomic.Pointer[sighting])}
 }
 
 // detachment returns the requests that replace the ephemeral nodes of an entry by persistent ones with this data.
@@ -38,23 +46,27 @@ func (b *Backend) Attach(ctx context.Context, name, token string, ttl time.Durat
 	if err != nil {
 		return nil, err
 	}
-	now, err := l.list(ctx)
+	var found state
+	var now serverNow
+	err = together(
+		func() (err error) { found, err = l.list(ctx); return err },
+		func() (err error) { now, err = l.now(ctx); return err })
 	if err != nil {
 		return nil, err
 	}
-	holders := queue.Holders(queueOf(now.entries))
-	for i, e := range now.entries {
+	holders := queue.Holders(queueOf(found.entries))
+	for i, e := range found.entries {
 		switch {
 		case token == "" || e.token != token:
 		case e.detached:
-			d, err := l.readUnexpired(ctx, e)
+			d, err := l.readUnexpiredAt(ctx, e, now)
 			if err != nil {
 				return nil, lostWithNode(err)
 			}
-			if ttl == 0 {
-				ttl = backend.Millis(d.TTL)
-			}
-			return &detachedHold{lock: l, entry: e, fence: d.fence(), ttl: ttl}, nil
+			h := l.newDetachedHold(e, cmp.Or(ttl, backend.Millis(d.TTL)))
+			h.fence = d.fence()
+			h.seen.Store(&d)
+			return h, nil
 		case i < holders:
 			return nil, backend.ErrRunning
 		}
@@ -91,26 +103,41 @@ func (h *detachedHold) Renew(ctx context.Context) (backend.Lease, error) {
 	return h.extend(ctx, h.b.clock())
 }
 
+// recent returns the entry as it was last seen, or nil if its lease may have ended since. A write must check its version.
+func (h *detachedHold) recent() *sighting {
+	if seen := h.seen.Load(); seen != nil && h.b.clock() < seen.until {
+		return seen
+	}
+	return nil
+}
+
 // extend makes the lease last for the TTL, and never shortens it. The version of the node decides between
 // this and a waiter that deletes it.
 func (h *detachedHold) extend(ctx context.Context, sent boottime.Instant) (backend.Lease, error) {
 	for {
-		before, err := h.readUnexpired(ctx, h.entry)
-		if err != nil {
-			return backend.Lease{}, lostWithNode(err)
+		before := h.recent()
+		if before == nil || before.lease() > h.ttl { // the rest of a longer lease is only safe after a look at the epoch
+			read, err := h.readUnexpired(ctx, h.entry)
+			if err != nil {
+				return backend.Lease{}, lostWithNode(err)
+			}
+			before = &read
 		}
 		data := before.entryData
 		data.Until, data.TTL = before.stat.Mtime+before.lease().Milliseconds(), h.ttl.Milliseconds()
 		stat, err := h.rewrite(ctx, h.entry, data, before.stat.Version)
 		if is(err, zk.ErrBadVersion) {
+			h.seen.CompareAndSwap(before, nil)
 			continue
 		} else if err != nil {
 			return backend.Lease{}, lostWithNode(err)
 		}
+		after := storedEntry{entryData: data, stat: *stat}
 		ttl := h.ttl
 		if epoch(before.stat.Mzxid) == epoch(stat.Mzxid) { // one clock has measured the rest of the lease before
-			ttl = storedEntry{entryData: data, stat: *stat}.lease()
+			ttl = after.lease()
 		}
+		h.seen.Store(&sighting{after, sent.Add(ttl)})
 		return backend.NewLease(sent, ttl, h.ttl), nil
 	}
 }
@@ -121,6 +148,11 @@ func (h *detachedHold) Release(ctx context.Context, _ *backend.Result) error {
 		h, err := h.connected()
 		if err != nil {
 			return err
+		}
+		if seen := h.recent(); seen != nil {
+			if _, err := h.multi(ctx, h.deletions(h.entry.nodes(), seen.stat.Version)...); !is(err, zk.ErrBadVersion, zk.ErrNoNode) {
+				return err
+			}
 		}
 		if _, err := h.readUnexpired(ctx, h.entry); err != nil && !is(err, zk.ErrNoNode) { // remove deletes a second node
 			return err

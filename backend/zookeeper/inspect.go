@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/go-zookeeper/zk"
@@ -56,65 +57,99 @@ const (
 
 // names returns all locks of the namespace. The server deletes the node of a free lock, but not its last run.
 func (b *Backend) names(ctx context.Context, s *session) (map[string]parts, error) {
+	var mu sync.Mutex
 	names := map[string]parts{}
-	for part, dir := range map[parts]string{queuePart: cmp.Or(b.base(), "/"), runsPart: b.base() + "/" + runsNode, periodPart: b.base() + "/" + periodsNode} {
-		nodes, err := s.children(ctx, dir)
-		if err != nil {
-			return nil, b.lacks(err, dir, "list the locks below it")
-		}
-		for _, node := range nodes {
-			if name, ok := b.lockName(node); ok {
-				names[name] |= part
+	list := func(part parts, dir string) func() error {
+		return func() error {
+			nodes, err := s.children(ctx, dir)
+			mu.Lock()
+			defer mu.Unlock()
+			for _, node := range nodes {
+				if name, ok := b.lockName(node); ok {
+					names[name] |= part
+				}
 			}
+			return b.lacks(err, dir, "list the locks below it")
 		}
 	}
-	return names, nil
+	err := together(list(queuePart, cmp.Or(b.base(), "/")), list(runsPart, b.base()+"/"+runsNode), list(periodPart, b.base()+"/"+periodsNode))
+	return names, err
 }
 
 // inspect reads these parts of a lock. The clock of the server is ahead by so many milliseconds.
+//
+// A job records its end before its entry goes. So the records must be newer than the news that an entry is gone, or the job
+// would seem to have crashed.
 func (b *Backend) inspect(ctx context.Context, s *session, name string, p parts, ahead int64) (st backend.Status, err error) {
 	l, now := b.lock(s, name), time.Now().UnixMilli()+ahead
 	st.Name = name
+	var found state
 	if p&queuePart != 0 {
-		err = l.showQueue(ctx, &st, now)
-	}
-	if p&runsPart != 0 && err == nil {
-		st.Last, err = l.lastRun(ctx, now)
-	}
-	if p&periodPart != 0 && err == nil {
-		var period backend.PeriodRecord
-		if period, err = l.readPeriod(ctx, ahead); period.Text != nil {
-			st.Period = &period
+		if found, err = l.list(ctx); err != nil {
+			return st, err
 		}
+	}
+	var records []func() error
+	if p&runsPart != 0 {
+		records = append(records, func() (err error) { st.Last, err = l.lastRun(ctx, now); return err })
+	}
+	if p&periodPart != 0 {
+		records = append(records, func() error {
+			period, err := l.readPeriod(ctx, ahead)
+			if period.Text != nil {
+				st.Period = &period
+			}
+			return err
+		})
+	}
+	var data []*storedEntry
+	err = together(
+		func() (err error) { data, err = l.readAll(ctx, found.entries); return err },
+		func() error { return together(records...) })
+	if err == nil && slices.Contains(data, nil) {
+		err = together(records...)
+	}
+	if err == nil {
+		showQueue(&st, found.entries, data, now)
 	}
 	return st, err
 }
 
-// showQueue reads the entries, and adds them and their problems to st.
-func (l lock) showQueue(ctx context.Context, st *backend.Status, now int64) error {
-	found, err := l.list(ctx)
-	if err != nil {
-		return err
+// readAll reads entries. It returns nil for one that is gone.
+func (l lock) readAll(ctx context.Context, entries []entry) ([]*storedEntry, error) {
+	data := make([]*storedEntry, len(entries))
+	var reads []func() error
+	for i, e := range entries {
+		reads = append(reads, func() error {
+			d, err := l.read(ctx, e)
+			if is(err, zk.ErrNoNode) {
+				return nil
+			}
+			data[i] = &d
+			return err
+		})
 	}
+	return data, together(reads...)
+}
+
+// showQueue adds the entries that readAll has found, and their problems, to st.
+func showQueue(st *backend.Status, entries []entry, found []*storedEntry, now int64) {
 	var present []entry
 	var data []storedEntry
-	for i, e := range found.entries {
-		d, err := l.read(ctx, e)
-		if is(err, zk.ErrNoNode) {
+	for i, e := range entries {
+		d := found[i]
+		if d == nil {
 			continue
-		} else if err != nil {
-			return err
 		}
-		st.Problems = append(st.Problems, problems(e, d, found.entries[i+1:], now)...)
+		st.Problems = append(st.Problems, problems(e, *d, entries[i+1:], now)...)
 		if !e.detached || d.left(now) > 0 {
-			present, data = append(present, e), append(data, d)
+			present, data = append(present, e), append(data, *d)
 		}
 	}
 	if slices.ContainsFunc(present, func(e entry) bool { return e.recipe != present[0].recipe }) {
 		st.Problems = append(st.Problems, "entries of Curator's InterProcessReadWriteLock are in one queue with others, and do not exclude each other")
 	}
 	show(st, present, data, now)
-	return nil
 }
 
 // lastRun returns the last run, and changes nothing.

@@ -1,6 +1,7 @@
 package zookeeper
 
 import (
+	"cmp"
 	"context"
 	"path"
 	"slices"
@@ -54,21 +55,38 @@ func (b *Backend) SwapPeriod(ctx context.Context, name string, old backend.Perio
 		return false, err
 	}
 	defer done()
-	_, stat, err := l.s.get(ctx, l.period)
-	if err != nil || periodVersion(stat) != old.Version {
-		return false, err
-	}
-	var change any = &zk.SetDataRequest{Path: l.period, Data: text, Version: stat.Version}
 	if old.Version == "" {
-		if err := l.makePeriods(ctx); err != nil {
-			return false, err
-		}
-		change = &zk.CreateRequest{Path: l.period, Data: text, Acl: b.opts.acl()}
+		err = l.createPeriod(ctx, text)
+	} else {
+		err = l.replacePeriod(ctx, old.Version, text)
 	}
-	if _, err = l.multi(ctx, change); is(err, zk.ErrNodeExists, zk.ErrBadVersion, zk.ErrNoNode) {
+	if is(err, errChanged, zk.ErrNodeExists, zk.ErrBadVersion, zk.ErrNoNode) {
 		return false, nil
 	}
 	return err == nil, err
+}
+
+// createPeriod stores the first period of a lock.
+func (l lock) createPeriod(ctx context.Context, text []byte) error {
+	create := &zk.CreateRequest{Path: l.period, Data: text, Acl: l.b.opts.acl()}
+	if _, err := l.multi(ctx, create); !is(err, zk.ErrNoNode) {
+		return err
+	}
+	if err := l.makePeriods(ctx); err != nil {
+		return err
+	}
+	_, err := l.multi(ctx, create)
+	return err
+}
+
+// replacePeriod replaces the period that has this periodVersion.
+func (l lock) replacePeriod(ctx context.Context, version string, text []byte) error {
+	_, stat, err := l.s.get(ctx, l.period)
+	if err != nil || periodVersion(stat) != version {
+		return cmp.Or(err, errChanged)
+	}
+	_, err = l.multi(ctx, &zk.SetDataRequest{Path: l.period, Data: text, Version: stat.Version})
+	return err
 }
 
 // makePeriods creates the node above all periods. It gets the ACL of the node above all runs, which an administrator may have
@@ -93,24 +111,4 @@ func (l lock) makePeriods(ctx context.Context) error {
 		return nil
 	}
 	return l.b.makeNode(ctx, l.s, path.Dir(l.period))
-}
-
-// borrowLock returns a lock through a session that holds one, or through another one, until done is called. The common session
-// would stay open during the run, and a server limits the connections from one host.
-func (b *Backend) borrowLock(ctx context.Context, name string) (l lock, done func(), err error) {
-	if err := backend.CheckName(name); err != nil {
-		return lock{}, nil, err
-	}
-	u := &use{}
-	s := b.join(u, 1, func(s *session) bool { return s.holds.Load() })
-	if s == nil {
-		if s, u, err = b.share(commonTimeout); err != nil {
-			return lock{}, nil, err
-		}
-	}
-	if _, err := s.granted(ctx); err != nil {
-		b.leave(s, u)
-		return lock{}, nil, err
-	}
-	return b.lock(s, name), func() { b.leave(s, u) }, nil
 }

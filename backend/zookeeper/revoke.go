@@ -38,7 +38,7 @@ func (b *Backend) Revoke(ctx context.Context, name, prefix string, immediately b
 			_, err = l.rewrite(ctx, e, data, d.stat.Version)
 		}
 		if err == nil {
-			return showHolder(e, d, time.Now().UnixMilli()), nil
+			return showHolder(e, d.storedEntry, time.Now().UnixMilli()), nil
 		} else if !is(err, zk.ErrBadVersion) {
 			return backend.Holder{}, lostWithNode(err)
 		}

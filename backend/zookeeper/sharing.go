@@ -14,7 +14,7 @@ import (
 // connections from one host by default.
 const mostSessions = 4
 
-// use is the part of one waiter or holder in a session.
+// use is the part of one waiter, holder or borrower in a session.
 type use struct {
 	changed chan struct{}   // receives when a node in paths or the state of the connection has changed
 	paths   map[string]bool // guarded by the mutex of the session
@@ -28,17 +28,19 @@ type use struct {
 func (b *Backend) share(timeout time.Duration) (*session, *use, error) {
 	b.sharing.Lock() // or a crowd would open a session each
 	defer b.sharing.Unlock()
+	if b.common != nil && !b.common.pinned {
+		b.dropCommon() // records now borrow this session, and a server limits the connections from one host
+	}
 	u := &use{changed: make(chan struct{}, 1), paths: map[string]bool{}}
-	if s := b.join(u, mostSessions, func(s *session) bool { return s.asked == timeout }); s != nil {
+	fits := func(s *session) bool { return s.asked == timeout && (b.common == nil || s != b.common.s) }
+	if s := b.join(u, mostSessions, fits); s != nil {
 		return s, u, nil
 	}
 	s, err := b.open(timeout)
 	if err != nil {
 		return nil, nil, err
 	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	s.add(u)
+	b.add(s, u)
 	return s, u, nil
 }
 
@@ -61,6 +63,13 @@ func (b *Backend) join(u *use, least int, fits func(*session) bool) (found *sess
 	}
 	found.add(u)
 	return found
+}
+
+// add adds a part to a session.
+func (b *Backend) add(s *session, u *use) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	s.add(u)
 }
 
 // add adds a part to the session. The caller holds the mutex of the Backend.

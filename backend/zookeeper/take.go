@@ -131,7 +131,7 @@ func (w *waiter) warnAboutTimeout() {
 
 // detach replaces our ephemeral nodes, which the queue admits, by persistent ones with the same position.
 func (w *waiter) detach(ctx context.Context, own entry) (backend.Hold, error) {
-	h := &detachedHold{lock: w.lock, entry: own, ttl: w.req.TTL}
+	h := w.newDetachedHold(own, w.req.TTL)
 	sent := w.b.clock()
 	now, err := w.read(ctx, own)
 	if err != nil {

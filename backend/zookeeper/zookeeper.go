@@ -36,11 +36,11 @@ type Backend struct {
 
 	droppedAtContainer atomic.Int32 // see mostDrops
 
-	sharing sync.Mutex // one call of share or shared at a time
+	sharing sync.Mutex // one call of share or joinCommon at a time
+	common  *common    // nil until a request needs it; guarded by sharing
 
 	mu       sync.Mutex
 	sessions map[*session]bool // the open ones
-	common   *session          // for requests that need no session of their own, or nil
 	closed   bool
 	closing  sync.WaitGroup // sessions that are being closed
 	warned   sync.Once
@@ -78,29 +78,6 @@ func (b *Backend) Limits() backend.Limits {
 		Kind: "zk", Address: b.opts.address(), Modes: backend.AllModes, MinTTL: time.Second, MaxTTL: backend.MaxTTL,
 		LeaseShare: provenShare,
 	}
-}
-
-// commonTimeout is the timeout of the common session. No lease depends on it.
-const commonTimeout = 10 * time.Second
-
-// shared returns the common session.
-func (b *Backend) shared() (*session, error) {
-	b.sharing.Lock() // or a crowd would open a session each
-	defer b.sharing.Unlock()
-	b.mu.Lock()
-	s := b.common
-	b.mu.Unlock()
-	if s != nil && !s.hasEnded() {
-		return s, nil
-	}
-	s, err := b.open(commonTimeout)
-	if err != nil {
-		return nil, err
-	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.common = s
-	return s, nil
 }
 
 // end closes a session in the background. The server then deletes its ephemeral nodes.
