@@ -31,11 +31,22 @@ func (c *clock) interval() time.Duration { return c.granted / 4 }
 // provenShare is the part of the timeout that is left after a renewal, since that proves only an earlier request.
 const provenShare = 0.72
 
+// With ZooKeeper's default settings, it takes more than 11 s to replace a silent leader, and longer on a busy machine. The
+// leader may fall silent just before a renewal, so timeouts that barely cover this are renewed more often.
+const (
+	tightTimeout = 35 * time.Second
+	tightPace    = 3 * time.Second
+)
+
 // every returns the time between two renewals, which is at most backend.Pace. A whole number of them takes a little
 // longer than interval. Otherwise a renewal that leaves a moment late would count one renewal later.
 func (c *clock) every() time.Duration {
 	lag := c.interval() * 17 / 16
-	return lag / (lag/max(1, backend.Pace(c.granted)) + 1)
+	pace := backend.Pace(c.granted)
+	if c.granted < tightTimeout {
+		pace = min(pace, tightPace)
+	}
+	return lag / (lag/max(1, pace) + 1)
 }
 
 // connected handles a new connection, whose first request was sent at sent.

@@ -111,6 +111,24 @@ func (s *stallingServer) Renew(context.Context) (backend.Lease, error) {
 	return s.write(delay), nil
 }
 
+// The leader falls silent just before a renewal. The followers miss it after 10 s, and then need an election on a busy machine.
+func TestDefaultTTLOutlastsASilentLeader(t *testing.T) {
+	t.Parallel()
+	const timeout, grace, replaced = 30 * time.Second, 5 * time.Second, 13500 * time.Millisecond
+	var c clock
+	now := at(0)
+	c.connected(now, timeout)
+	for range 20 {
+		c.heard(now)
+		c.wrote(now)
+		lease := c.lease(now)
+		now = now.Add(lease.Every)
+		if left := lease.StopAt(grace).Sub(now); left < replaced {
+			t.Fatalf("the job is stopped after %v of silence, want at least %v", left, replaced)
+		}
+	}
+}
+
 // The lease after a wait has 5/12 to 3/4 of the timeout, depending on when the client library has sent its pings.
 func TestLeaseAfterAnyWaitSurvivesASlowRenewal(t *testing.T) {
 	t.Parallel()

@@ -41,6 +41,7 @@ func (h *hosts) Connected() { h.tried = 0 }
 // Next returns the next server. If the result is true, the client library pauses, and notices that it was closed.
 func (h *hosts) Next() (string, bool) {
 	found := h.s.nextServer.Swap(nil)
+	h.s.probed.Store(found != nil)
 	if h.tried == 0 || (h.tried%len(h.servers) == 0 && found == nil) {
 		if h.tried > 0 {
 			h.s.reportUnreachable()

@@ -28,6 +28,7 @@ type session struct {
 
 	moved      atomic.Bool            // the session has left a silent server since its last acknowledged write
 	nextServer atomic.Pointer[string] // the server to which it is moving, or nil
+	probed     atomic.Bool            // a probe has found the server of the latest connection
 
 	uses      map[*use]bool // changes need both mu and the mutex of the Backend
 	leftovers int           // number of requests that may have left nodes; guarded by the mutex of the Backend

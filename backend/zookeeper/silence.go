@@ -48,7 +48,11 @@ func (w *wire) move(ctx context.Context) {
 
 // expectHandshake calls leave if a step of the connection to address is overdue and a server works, unless stop is called first.
 func (s *session) expectHandshake(address string, leave func()) (stop func()) {
-	return s.whenOverdue(address, handshakeDue, func(ctx context.Context) {
+	due := handshakeDue
+	if s.holds.Load() && !s.probed.Load() {
+		due = holderPause // after an election, this may be the silent leader, and little of the lease is left
+	}
+	return s.whenOverdue(address, due, func(ctx context.Context) {
 		others := time.Duration(len(s.b.opts.Addrs) - 1)
 		defer time.AfterFunc(others*handshakeDue, s.reportUnreachable).Stop()
 		if s.findServer(ctx) {
