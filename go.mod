@@ -25,8 +25,9 @@ require (
 	// lib/pq only supplies the types of the released postgres.Options, and quotes names. pgx talks to the server.
 	github.com/lib/pq v1.12.3
 	github.com/mattn/go-isatty v0.0.24
-	// backend/redis/sockets.go relies on go-redis calling SyscallConn before it reuses an idle connection.
-	// After an update, run TestOverlappingRenewalSkipsIdleConnections in backend/internal/rediscommon.
+	// backend/redis/sockets.go relies on go-redis calling SyscallConn before it reuses an idle connection,
+	// and exchange.go on it passing the deadline of a context to the connection unchanged.
+	// After an update, run the tests of backend/internal/rediscommon.
 	github.com/redis/go-redis/v9 v9.24.1
 	github.com/rogpeppe/go-internal v1.16.0
 	github.com/spf13/cobra v1.10.2

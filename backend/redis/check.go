@@ -13,6 +13,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 var _ backend.Checker = (*Backend)(nil)
@@ -39,7 +40,7 @@ func (b *Backend) Check(ctx context.Context, ttl time.Duration) (checks []backen
 
 // checkNode looks at one server; its name comes before what is found.
 func (b *Backend) checkNode(ctx context.Context, node redis.Cmdable, name string) []backend.Check {
-	info, err := await(ctx, b.workers, func() (string, error) { return node.Info(ctx).Result() })
+	info, err := node.Info(ctx).Result()
 	if redis.HasErrorPrefix(err, "NOPERM") {
 		return []backend.Check{backend.Problem("settings", backend.Warn,
 			"grant +info to see eviction, persistence and replicas", "%sthis user may not run INFO", name)}
@@ -181,7 +182,7 @@ func (b *Backend) behindProxy(info string) bool {
 // first renewal, so that a short command does not pay for it.
 func (b *Backend) warnOfEviction() {
 	go func() {
-		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+		ctx, cancel := retry.WithTimeout(context.Background(), retry.ShortTimeout)
 		defer cancel()
 		info, err := b.client().Info(ctx, "memory").Result()
 		if err != nil {

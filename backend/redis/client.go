@@ -9,23 +9,22 @@ import (
 
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/maintnotifications"
+
+	"github.com/dlock/dlock/internal/retry"
 )
 
 const (
-	// answerLimit is the limit for a single server, unless the context of a request ends earlier.
-	answerLimit = time.Minute
-
 	bufferSize = 4096 // bytes; a process has few connections, and small replies
 
 	// poolSize is never reached, so that the client library lets no request wait. See turns and maxUnanswered for the limits.
 	poolSize = 256
 )
 
-// dialLimit returns how long a connection to a single server may take.
-func (o *Options) dialLimit() time.Duration { return max(15*time.Second, o.nodeLimit()) }
+// hasSeveralServers reports whether the client can ask another server if one is silent.
+func (o *Options) hasSeveralServers() bool { return o.Cluster || o.Master != "" }
 
-// nodeLimit returns how long one of several servers may take, before the client asks another one.
-func (o *Options) nodeLimit() time.Duration { return max(3*time.Second<<o.slowness, o.Connect) }
+// nodeTimeout returns how long one of several servers may be silent at first, before the client asks another one.
+func (o *Options) nodeTimeout() time.Duration { return max(retry.LockTimeout, o.Connect) }
 
 // connection is a client with its options.
 type connection struct {
@@ -41,10 +40,10 @@ type connection struct {
 // sends only HELLO, and SELECT unless the database is 0.
 func (b *Backend) connect(opts Options) *connection {
 	c := &connection{opts: opts, turns: newTurns()}
-	c.dialer = &dialer{opts: &c.opts}
+	c.dialer = &dialer{exchanges: &exchanges{opts: &c.opts, byMark: map[time.Time]*exchange{}}}
 	c.listeners = &listeners{conn: c, translate: b.translate, byNode: map[string]*listener{}}
 	if opts.Master != "" {
-		c.dialer.sentinels = newSentinels(&c.opts)
+		c.dialer.sentinels = newSentinels(c.dialer.exchanges)
 	}
 	onConnect := func(ctx context.Context, _ *redis.Conn) error {
 		b.connected.Store(true)
@@ -52,13 +51,13 @@ func (b *Backend) connect(opts Options) *connection {
 	}
 	if opts.Cluster {
 		o := opts.cluster()
-		o.Dialer, o.OnConnect, o.NewClient = c.dialer.dial, onConnect, newServerClient
+		o.OnConnect, o.NewClient = onConnect, c.dialer.newClient
 		c.client = redis.NewClusterClient(o)
 		return c
 	}
 	o := opts.single()
-	o.Dialer, o.OnConnect = c.dialer.dial, onConnect
-	c.client = newServerClient(o)
+	o.OnConnect = onConnect
+	c.client = c.dialer.newClient(o)
 	c.client.AddHook(&b.role)
 	return c
 }
@@ -90,8 +89,16 @@ func (c *connection) close() error {
 	return c.client.Close()
 }
 
-func newServerClient(o *redis.Options) *redis.Client {
+// newClient returns a client for one server. The library's timeouts are off, because each exchange ends with its context.
+func (d *dialer) newClient(o *redis.Options) *redis.Client {
+	o.Dialer = d.dial
+	o.Protocol, o.DisableIdentity, o.MaintNotificationsConfig = 3, true, noNotifications()
+	o.MaxRetries, o.DialerRetries = -1, 1
+	o.DialTimeout, o.ReadTimeout, o.WriteTimeout, o.ContextTimeoutEnabled = -1, -1, -1, true
+	o.ReadBufferSize, o.WriteBufferSize = bufferSize, bufferSize
+	o.PoolSize, o.MaxIdleConns, o.PipelinePoolSize = poolSize, holderTurns+otherTurns, -1
 	c := redis.NewClient(o)
+	c.AddHook(exchangeHook{d, o.Addr})
 	c.AddHook(fullServer{})
 	return c
 }
@@ -136,15 +143,7 @@ func (fullServer) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.Proc
 
 // single returns the options for one server, or for the master that the dialer gets from sentinels.
 func (o *Options) single() *redis.Options {
-	s := &redis.Options{
-		Username: o.Username, Password: o.Password, DB: o.DB,
-		Protocol: 3, DisableIdentity: true, MaintNotificationsConfig: noNotifications(),
-		MaxRetries: -1, DialerRetries: 1, DialTimeout: o.dialLimit(), ReadTimeout: max(answerLimit, o.Connect), ContextTimeoutEnabled: true,
-		ReadBufferSize: bufferSize, WriteBufferSize: bufferSize, PoolSize: poolSize, MaxIdleConns: holderTurns + otherTurns, PipelinePoolSize: -1,
-	}
-	if o.Master != "" {
-		s.DialTimeout, s.ReadTimeout = o.nodeLimit(), o.nodeLimit()
-	}
+	s := &redis.Options{Username: o.Username, Password: o.Password, DB: o.DB}
 	if o.Socket != "" {
 		s.Network, s.Addr = "unix", o.Socket
 		return s
@@ -157,21 +156,16 @@ func (o *Options) cluster() *redis.ClusterOptions {
 	return &redis.ClusterOptions{
 		Addrs: o.Addrs, Username: o.Username, Password: o.Password,
 		Protocol: 3, DisableIdentity: true, MaintNotificationsConfig: noNotifications(),
-		TLSConfig:    o.TLS, // our dialer encrypts, but only this makes the library choose the TLS port of each node
-		MaxRedirects: -1,    // otherwise, the library also repeats a request after its connection broke
-		MaxRetries:   -1, DialerRetries: 1, DialTimeout: o.nodeLimit(), ReadTimeout: o.nodeLimit(), ContextTimeoutEnabled: true,
-		ReadBufferSize: bufferSize, WriteBufferSize: bufferSize, PoolSize: poolSize, MaxIdleConns: holderTurns + otherTurns, PipelinePoolSize: -1,
+		TLSConfig:    o.TLS,                           // our dialer encrypts, but only this makes the library choose the TLS port of each node
+		MaxRedirects: -1,                              // otherwise, the library also repeats a request after its connection broke
+		ReadTimeout:  -1, ContextTimeoutEnabled: true, // for pipelines
 	}
 }
 
-// sentinel is a client of one of the sentinels.
-func (o *Options) sentinel(addr string) *redis.Client {
-	return redis.NewClient(&redis.Options{
-		Addr: addr, Username: o.SentinelUsername, Password: o.SentinelPassword, Dialer: o.dial,
-		Protocol: 3, DisableIdentity: true, MaintNotificationsConfig: noNotifications(),
-		MaxRetries: -1, DialerRetries: 1, DialTimeout: o.nodeLimit(), ReadTimeout: o.nodeLimit(), ContextTimeoutEnabled: true,
-		ReadBufferSize: bufferSize, WriteBufferSize: bufferSize, PoolSize: poolSize, PipelinePoolSize: -1,
-	})
+// newSentinelClient returns a client for one of the sentinels.
+func newSentinelClient(x *exchanges, addr string) *redis.Client {
+	d := &dialer{exchanges: x}
+	return d.newClient(&redis.Options{Addr: addr, Username: x.opts.SentinelUsername, Password: x.opts.SentinelPassword})
 }
 
 func noNotifications() *maintnotifications.Config {

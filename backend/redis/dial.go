@@ -9,20 +9,67 @@ import (
 
 	"github.com/dlock/dlock/backend/internal/rediscommon"
 	"github.com/dlock/dlock/internal/dial"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 // keepAlive finds a dead connection of a waiter within 45 seconds.
 var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 30 * time.Second, Interval: 5 * time.Second, Count: 3}
 
-// dial connects to a server or a sentinel.
-func (o *Options) dial(ctx context.Context, network, addr string) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, o.dialLimit())
-	defer cancel()
-	plain, err := dial.Dialer{KeepAliveConfig: keepAlive}.DialContext(ctx, network, addr)
-	if err != nil || o.TLS == nil || o.Socket != "" {
-		return plain, err
+// dialTimeout is how long a connection to a single server may be silent. It outlives the request that needed it, and then
+// serves the next one.
+const dialTimeout = 15 * time.Second
+
+// open connects to a server or a sentinel.
+func (x *exchanges) open(ctx context.Context, network, addr string) (net.Conn, error) {
+	o := x.opts
+	var cancel context.CancelFunc
+	if o.hasSeveralServers() {
+		ctx, cancel = retry.OnServer(ctx, addr, o.nodeTimeout())
+	} else {
+		ctx, cancel = retry.WithTimeout(ctx, max(dialTimeout, o.Connect))
 	}
-	return dial.StartTLS(ctx, plain, addr, o.tlsFor(addr))
+	defer cancel()
+	connecting := retry.Sent(ctx, addr)
+	plain, err := dial.Dialer{KeepAliveConfig: keepAlive}.DialContext(ctx, network, addr)
+	if err != nil {
+		return nil, err
+	}
+	connecting.Progressed()
+	x.share(addr)
+	if o.TLS == nil || o.Socket != "" {
+		return plain, nil
+	}
+	handshake := &handshakeConn{Conn: plain, ctx: ctx, exchanges: x, addr: addr}
+	defer func() { handshake.ctx = nil }()
+	return dial.StartTLS(ctx, handshake, addr, o.tlsFor(addr))
+}
+
+// handshakeConn reports the round trips of a TLS handshake.
+type handshakeConn struct {
+	net.Conn
+	ctx       context.Context // nil after the handshake
+	exchanges *exchanges
+	addr      string
+	request   *retry.Request // nil once it's answered
+}
+
+// Write sends a request.
+func (c *handshakeConn) Write(p []byte) (int, error) {
+	if c.ctx != nil {
+		c.request = new(retry.Sent(c.ctx, c.addr))
+	}
+	return c.Conn.Write(p)
+}
+
+// Read reads an answer.
+func (c *handshakeConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	if c.ctx != nil && c.request != nil && err == nil {
+		c.request.Answered()
+		c.request = nil
+		c.exchanges.share(c.addr)
+	}
+	return n, err
 }
 
 // tlsFor returns the TLS settings for one server. Clusters and sentinels announce servers by IP address, while their

@@ -9,13 +9,11 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/contend"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 // errFailover means that an answer came from a master that the sentinels are replacing, or have replaced.
 var errFailover = errors.New("the sentinels are replacing the master")
-
-// confirmLimit is how long a request waits for the sentinels, on top of the time that it took itself.
-const confirmLimit = 2 * time.Second
 
 // confirmed runs a request, and then asks the sentinels whether its server is still the master. In a planned failover,
 // the old master accepts writes for several seconds after the promotion, and the new one never sees them. If the answer
@@ -31,15 +29,9 @@ func (b *Backend) confirmed(ctx context.Context, request func() (reply, error)) 
 	if r == nil {
 		return nil, err
 	}
-	promoting := false
-	if p, promising := s.start(); promising {
-		select {
-		case <-p.done:
-			promoting = p.promoting()
-		case <-time.After(confirmLimit + time.Since(began)):
-		case <-ctx.Done():
-			return nil, b.noAnswer(context.Cause(ctx))
-		}
+	promoting, waitErr := s.arePromoting(ctx, time.Since(began))
+	if waitErr != nil {
+		return nil, b.noAnswer(waitErr)
 	}
 	moved := s.current().switches != before.switches || b.conn.Load() != conn
 	if moved {
@@ -49,6 +41,31 @@ func (b *Backend) confirmed(ctx context.Context, request func() (reply, error)) 
 		err = &backend.ServiceError{Msg: b.opts.address() + ": " + errFailover.Error(), Kind: backend.ErrUnavailable, Err: errFailover}
 	}
 	return r, err
+}
+
+// arePromoting reports whether the sentinels are replacing the master. It waits for them for their usual time, on top of the
+// time that the request took.
+func (s *sentinels) arePromoting(ctx context.Context, took time.Duration) (bool, error) {
+	p, promising := s.start()
+	if !promising {
+		return false, nil
+	}
+	wait := retry.ShortTimeout
+	for _, addr := range s.opts.Addrs {
+		wait = retry.Timeout(addr, wait)
+	}
+	wait += took
+	retry.Allow(ctx, 2*wait)
+	_, end := s.exchanges.begin(ctx, s.opts.Addrs[0])
+	defer end()
+	select {
+	case <-p.done:
+		return p.promoting(), nil
+	case <-time.After(wait):
+		return false, nil
+	case <-ctx.Done():
+		return false, context.Cause(ctx)
+	}
 }
 
 // server names the server that answers requests.
@@ -62,9 +79,8 @@ func (b *Backend) server() string {
 // errMoved ends subscriptions to an old master, which may hang instead of closing its connections.
 var errMoved = &backend.ServiceError{Msg: "the master may have changed", Kind: backend.ErrUnavailable}
 
-// watchSentinel calls moved when a sentinel reports a new master.
-func (o *Options) watchSentinel(ctx context.Context, addr string, moved func()) {
-	c := o.sentinel(addr)
+// watchSentinel calls moved when a sentinel reports a new master. It closes c.
+func watchSentinel(ctx context.Context, c *redis.Client, moved func()) {
 	defer c.Close()
 	sub := c.Subscribe(ctx, "+switch-master")
 	defer sub.Close()

@@ -120,7 +120,7 @@ func TestVersionsAnnouncedAddress(t *testing.T) {
 	otherAuthority.TLS = b.opts.TLS.Clone()
 	otherAuthority.TLS.RootCAs = nil
 	for _, o := range []Options{otherHost, otherAuthority} {
-		_, err := o.dial(context.Background(), "tcp", "127.0.0.2:"+strconv.Itoa(s.Port))
+		_, err := (&exchanges{opts: &o}).open(context.Background(), "tcp", "127.0.0.2:"+strconv.Itoa(s.Port))
 		if err == nil || !strings.Contains(err.Error(), "certificate") {
 			t.Errorf("an announced node with a wrong certificate: %v", err)
 		}

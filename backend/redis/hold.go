@@ -38,7 +38,9 @@ func (h *hold) Renew(ctx context.Context) (backend.Lease, error) {
 	if err != nil {
 		return backend.Lease{}, err
 	}
-	h.b.checkEviction.Do(h.b.warnOfEviction)
+	if !h.b.justAttached.Swap(false) {
+		h.b.checkEviction.Do(h.b.warnOfEviction)
+	}
 	return backend.NewLease(sent, r.ms(3), h.ttl), nil
 }
 

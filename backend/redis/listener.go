@@ -158,7 +158,7 @@ func (ls *listeners) endAll(err error) {
 func (ls *listeners) serve(l *listener) {
 	if opts := &ls.conn.opts; opts.Master != "" {
 		for _, addr := range opts.Addrs {
-			go opts.watchSentinel(l.life, addr, func() { l.end(errMoved) })
+			go watchSentinel(l.life, newSentinelClient(ls.conn.dialer.exchanges, addr), func() { l.end(errMoved) })
 		}
 	}
 	sub := ls.conn.client.Subscribe(l.life)

@@ -38,9 +38,8 @@ type Options struct {
 
 	Scheme string // of the URL in messages, without the "s" for TLS. Default: redis
 
-	namesDB  bool // the URL has a database number
-	noIndex  bool // the server has shards, so a script cannot reach the index
-	slowness int  // see nodeLimit
+	namesDB bool // the URL has a database number
+	noIndex bool // the server has shards, so a script cannot reach the index
 }
 
 const (

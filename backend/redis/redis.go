@@ -35,8 +35,8 @@ type Backend struct {
 	reloader      backend.Reloader[Options]
 	clock         func() boottime.Instant
 	checkEviction sync.Once
+	justAttached  atomic.Bool // the next renewal comes at once, however short the command is
 	role          role
-	workers       workers
 	connected     atomic.Bool // there was a connection
 	served        atomic.Bool // the server has executed a request
 	calls         pending.Calls
@@ -49,7 +49,7 @@ func New(opts Options) *Backend {
 	if opts.Warn == nil {
 		opts.Warn = func(string) {}
 	}
-	b := &Backend{opts: opts, index: indexKey(opts.Namespace), clock: boottime.Now, workers: make(workers), limits: backend.Limits{
+	b := &Backend{opts: opts, index: indexKey(opts.Namespace), clock: boottime.Now, limits: backend.Limits{
 		Kind: "redis", Address: opts.address(), Modes: backend.AllModes,
 		MinTTL: time.Second, MaxTTL: backend.MaxTTL, Memory: Memory, Connect: opts.Connect,
 	}}
@@ -93,6 +93,7 @@ func (b *Backend) Attach(ctx context.Context, name, token string, ttl time.Durat
 	if ttl == 0 { // the record was lost
 		ttl = max(r.ms(3), time.Second)
 	}
+	b.justAttached.Store(true)
 	return &hold{
 		b: b, name: name, host: record.owner.Host, start: min(record.fence, r.fence(1)), keys: k, ttl: ttl,
 		grant: backend.Grant{Token: token, Fence: record.fence},

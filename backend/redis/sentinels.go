@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/dlock/dlock/internal/retry"
 )
 
 const (
@@ -29,14 +31,16 @@ const (
 // sentinels knows the master from all sentinels: those of the URL, and those that they name. The client library asks
 // only one, but during SENTINEL FAILOVER only the sentinel that got this command knows that the master is being replaced.
 type sentinels struct {
-	opts    *Options
-	polling sync.Mutex // one poll at a time
+	opts      *Options
+	exchanges *exchanges
+	polling   sync.Mutex // one poll at a time
 
 	mu         sync.Mutex
 	all        []*sentinel // those of the URL first
 	master     master
 	switched   time.Time // when master.addr last changed
 	next       *poll     // that has not begun
+	freshUntil time.Time // a new poll would hardly know more than the last one until then
 	unanswered bool      // the last poll waited in vain for all sentinels
 	closed     bool
 }
@@ -80,10 +84,10 @@ func (p *poll) promoting() bool {
 	return slices.ContainsFunc(p.views, func(v view) bool { return v.promoting && v.epoch >= p.master.epoch })
 }
 
-func newSentinels(o *Options) *sentinels {
-	s := &sentinels{opts: o}
-	for _, addr := range o.Addrs {
-		s.all = append(s.all, &sentinel{addr: addr, client: o.sentinel(addr)})
+func newSentinels(x *exchanges) *sentinels {
+	s := &sentinels{opts: x.opts, exchanges: x}
+	for _, addr := range s.opts.Addrs {
+		s.all = append(s.all, &sentinel{addr: addr, client: newSentinelClient(x, addr)})
 	}
 	return s
 }
@@ -105,6 +109,12 @@ func (s *sentinels) current() master {
 
 // find returns the address of the master.
 func (s *sentinels) find(ctx context.Context) (string, error) {
+	s.mu.Lock()
+	known, isFresh := s.master.addr, time.Now().Before(s.freshUntil)
+	s.mu.Unlock()
+	if isFresh {
+		return known, nil
+	}
 	p, err := s.ask(ctx)
 	if err != nil {
 		return "", err
@@ -115,6 +125,8 @@ func (s *sentinels) find(ctx context.Context) (string, error) {
 // ask returns a poll that began after the call, and that some sentinel has answered.
 func (s *sentinels) ask(ctx context.Context) (*poll, error) {
 	p, _ := s.start()
+	_, end := s.exchanges.begin(ctx, s.opts.Addrs[0])
+	defer end()
 	select {
 	case <-p.done:
 		return p, p.err
@@ -157,6 +169,7 @@ func (s *sentinels) run(p *poll) {
 	if p.err == nil && !s.closed {
 		s.chooseMaster(p.views)
 		s.adoptPeers(p.views)
+		s.freshUntil = time.Now().Add(retry.Timeout(p.views[0].from.addr, 0) / 2)
 	}
 	p.master = s.master
 }
@@ -203,8 +216,7 @@ func (s *sentinels) collect(all []*sentinel) ([]view, error) {
 // look asks one sentinel. Only the address is required, since an ACL or another product may refuse the other commands.
 func (s *sentinels) look(one *sentinel) view {
 	defer one.pending.Store(false)
-	ctx, cancel := context.WithTimeout(context.Background(), s.opts.nodeLimit())
-	defer cancel()
+	ctx := context.Background() // the client has a timeout
 	name := s.opts.Master
 	settings := redis.NewMapStringStringCmd(ctx, "sentinel", "master", name)
 	addr := redis.NewStringSliceCmd(ctx, "sentinel", "get-master-addr-by-name", name)
@@ -270,7 +282,7 @@ func (s *sentinels) adoptPeers(views []view) {
 	})
 	for _, addr := range alive {
 		if len(s.all) < maxSentinels && !slices.ContainsFunc(s.all, func(one *sentinel) bool { return one.addr == addr }) {
-			s.all = append(s.all, &sentinel{addr: addr, client: s.opts.sentinel(addr)})
+			s.all = append(s.all, &sentinel{addr: addr, client: newSentinelClient(s.exchanges, addr)})
 		}
 	}
 }

@@ -13,7 +13,8 @@ const (
 	holderTurns = 16
 	otherTurns  = 8
 
-	// hangLimit is the time after which a request gives up its turn. It may still get its answer.
+	// hangLimit is the time after which a request is overdue, unless the server is known to be slow. It then gives up its
+	// turn, but may still get its answer.
 	hangLimit = time.Second
 )
 
@@ -29,23 +30,26 @@ func newTurns() *turns {
 	return &turns{holders: make(chan struct{}, holderTurns), others: make(chan struct{}, otherTurns), pending: map[string]int{}}
 }
 
-// take waits for a turn, and returns the function to call when the request has ended. It calls doubt if the request
-// hangs, and at once if an earlier request of the same holder is still unanswered.
-func (t *turns) take(ctx context.Context, doubt func()) (end func(), err error) {
+// takeTurn waits for a turn, and returns the function to call when the request has ended. It doubts the idle connections once
+// the request is overdue, and at once if a quick server hasn't answered an earlier request of the same holder.
+func (c *connection) takeTurn(ctx context.Context, overdue time.Duration) (end func(), err error) {
+	t := c.turns
 	token, lane := rediscommon.Holder(ctx), t.others
 	if token != "" {
 		lane = t.holders
 	}
 	select {
 	case lane <- struct{}{}:
-	case <-ctx.Done():
-		return nil, ctx.Err()
+	default:
+		if err := c.queue(ctx, lane); err != nil {
+			return nil, err
+		}
 	}
-	if t.count(token, 1) > 1 {
-		doubt()
+	if overlaps := t.count(token, 1) > 1; overlaps && overdue <= hangLimit {
+		c.doubt()
 	}
-	hangs := time.AfterFunc(hangLimit, func() {
-		doubt()
+	hangs := time.AfterFunc(overdue, func() {
+		c.doubt()
 		<-lane
 	})
 	return func() {
@@ -54,6 +58,18 @@ func (t *turns) take(ctx context.Context, doubt func()) (end func(), err error) 
 			<-lane
 		}
 	}, nil
+}
+
+// queue waits for room in a full lane.
+func (c *connection) queue(ctx context.Context, lane chan<- struct{}) error {
+	_, end := c.dialer.exchanges.begin(ctx, c.dialer.lastAddr())
+	defer end()
+	select {
+	case lane <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }
 
 // count changes the number of a holder's pending requests, and returns it.

@@ -5,17 +5,20 @@ package rediscommon_test
 import (
 	"context"
 	"errors"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/redistest"
 	"github.com/dlock/dlock/backend/backendtest/relay"
 	"github.com/dlock/dlock/backend/backendtest/tairtest"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 // behindEndpoints puts an endpoint before each server, and between the two a link that may become silent. It returns the
@@ -57,6 +60,11 @@ func TestOverlappingRenewalSkipsIdleConnections(t *testing.T) {
 	each(t, all, func(s *service) {
 		links, bypass := s.behindEndpoints()
 		h := s.holdMany(s.open(), 20)[0] // leaves several idle connections
+		backendtest.Eventually(s.T, "no server counts as slow", func() bool {
+			_, err := h.Renew(s.Context())
+			s.must(err)
+			return !slices.ContainsFunc(s.addrs, func(addr string) bool { return retry.Timeout(addr, 0) > time.Second })
+		})
 		var before []int64
 		for _, link := range links {
 			link.Hole()
@@ -184,17 +192,10 @@ func TestConnectionsAreBounded(t *testing.T) {
 		backendtest.Eventually(s.T, "all wait", func() bool {
 			return waiting.Load() == clients && (b.Limits().Unordered || len(backendtest.InspectOne(s.T, b, "j1").Waiters) == clients/2)
 		})
-		// Only Redlock may retry, because it gives up on a renewal after 2 s, which a busy machine can exceed.
-		isRedlock := len(s.servers) > 1
 		var renewals sync.WaitGroup
 		for _, h := range holds {
 			renewals.Go(func() {
-				var err error
-				backendtest.Poll(backendtest.Patience, func() bool {
-					_, err = h.Renew(s.Context())
-					return !isRedlock || !backend.Retryable(err)
-				})
-				if err != nil {
+				if _, err := h.Renew(s.Context()); err != nil {
 					s.Errorf("renewal: %v", err)
 				}
 			})
