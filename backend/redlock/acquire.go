@@ -13,6 +13,7 @@ import (
 	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/backend/internal/rediscommon"
 	"github.com/dlock/dlock/internal/boottime"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 const (
@@ -33,7 +34,7 @@ type acquisition struct {
 	undo      []byte    // the history to store again, if the last take replaced it
 	waits     bool
 	witnesses []witness // one for each server
-	slow      bool      // too few servers answered the last take in time
+	impatient bool      // the request ends with its first failure
 	waiter
 }
 
@@ -58,20 +59,22 @@ func (b *Backend) acquire(ctx context.Context, req backend.Request) (backend.Hol
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // ends the subscriptions of the waiter
-	return contend.Acquire(ctx, req, &acquisition{client: c, waits: !req.NoWait, witnesses: make([]witness, len(b.servers)), waiter: waiter{life: ctx}})
+	return contend.Acquire(ctx, req, &acquisition{
+		client: c, waits: !req.NoWait, impatient: req.NoWait && req.Outage == 0,
+		witnesses: make([]witness, len(b.servers)), waiter: waiter{life: ctx},
+	})
 }
 
 // Try takes the lock. If several clients took it on some servers each, so that none has a majority, all of
 // them release it and try again after a random time.
 func (c *acquisition) Try(ctx context.Context) (backend.Hold, error) {
-	if c.slow { // connecting may take longer than a request about a lease may
-		if _, err := c.states(ctx, 0); err != nil {
-			return nil, err
-		}
+	if c.impatient {
+		var cancel context.CancelFunc
+		ctx, cancel = retry.WithTimeout(ctx, max(retry.ShortTimeout, c.b.Limits().Connect))
+		defer cancel()
 	}
 	for n := 1; ; n++ {
 		hold, err := c.tryOnce(ctx)
-		c.slow = backend.Retryable(err)
 		split, ok := errors.AsType[*splitError](err)
 		switch {
 		case err == nil:
@@ -81,7 +84,7 @@ func (c *acquisition) Try(ctx context.Context) (backend.Hold, error) {
 		case n == splitTries:
 			return nil, &split.BusyError
 		}
-		if contend.Sleep(ctx, rand.N(time.Duration(n)*splitPause)) != nil {
+		if c.b.backOff(ctx, n) != nil {
 			return nil, &split.BusyError
 		}
 	}
@@ -115,7 +118,7 @@ func (c *acquisition) tryOnce(ctx context.Context) (*hold, error) {
 			return h, nil
 		}
 	}
-	send(c.b, c.uncertain, limitOf(c.claim.TTL), c.release(attempt, c.fence, c.undo)) // a later attempt ignores it
+	send(c.b, c.uncertain, retry.LongTimeout, c.release(attempt, c.fence, c.undo)) // a later attempt ignores it
 	return nil, err
 }
 
@@ -131,7 +134,7 @@ func (c *acquisition) takeEverywhere(ctx context.Context, attempt int64) []answe
 		late = 0
 	}
 	sender := c.client
-	return ask(ctx, c.b, limitOf(c.claim.TTL), late, func(ctx context.Context, s *server) (vote, error) {
+	return ask(ctx, c.b, late, func(ctx context.Context, s *server) (vote, error) {
 		defer close(sender.taken[s.index])
 		return sender.take(ctx, s, takes[s.index])
 	})
@@ -237,7 +240,7 @@ func (c *acquisition) win(ctx context.Context, sent boottime.Instant, attempt in
 	}
 	h := &hold{client: c.client, began: c.b.clock(), history: before.next(c.fence, c.claim), last: lastRun(states, c.claim.Token)}
 	h.lease = backend.NewLease(sent, c.claim.TTL, c.claim.TTL)
-	switch _, err := agreed(c.b, ask(ctx, c.b, limitOf(c.claim.TTL), 0, c.confirm(attempt, h.history))); {
+	switch _, err := agreed(c.b, ask(ctx, c.b, 0, c.confirm(attempt, h.history))); {
 	case errors.Is(err, backend.ErrLost):
 		return nil, c.b.tooSlow(h.lease)
 	case err != nil:
@@ -264,22 +267,27 @@ func (c *acquisition) Withdraw(ctx context.Context) {
 			c.uncertain = append(c.uncertain, s)
 		}
 	}
+	if len(c.uncertain) == 0 {
+		return
+	}
 	release := c.release(finished, c.fence, c.undo)
-	answers := send(c.b, c.uncertain, c.claim.TTL, func(sending context.Context, s *server) (struct{}, error) {
-		return struct{}{}, contend.Undo(sending, func(try context.Context) error {
-			if _, err := release(try, s); ctx.Err() == nil {
-				return err
-			}
-			return nil // Withdraw has returned
-		})
-	})
+	r := send(c.b, c.uncertain, c.claim.TTL, repeated(contend.Undo, func(try context.Context, s *server) (struct{}, error) {
+		if _, err := release(try, s); ctx.Err() == nil {
+			return struct{}{}, err
+		}
+		return struct{}{}, nil // Withdraw has returned
+	}))
+	p := newProgress(ctx, c.uncertain, max(1, len(c.uncertain)-c.b.veto()+1))
 	var timeout <-chan time.Time
 	for open := slices.Clone(c.uncertain); len(open) > 0; {
 		if timeout == nil && !c.b.canBlock(open) {
-			timeout = time.After(lateLimit)
+			timeout = p.waitForMinority(lateLimit)
 		}
 		select {
-		case a := <-answers:
+		case s := <-r.heard:
+			p.hear(s)
+		case a := <-r.answers:
+			p.finish(a.server, a.err)
 			open = slices.DeleteFunc(open, func(s *server) bool { return s == a.server })
 		case <-timeout:
 			return

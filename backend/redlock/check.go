@@ -7,14 +7,14 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 // Check checks the settings of each server, and how many of the servers may fail.
-func (b *Backend) Check(ctx context.Context, ttl time.Duration) []backend.Check {
-	limit := max(limitOf(ttl), time.Second) // the first connection takes longer than a renewal
+func (b *Backend) Check(ctx context.Context, _ time.Duration) []backend.Check {
 	var down []string
 	var checks []backend.Check
-	for _, a := range ask(ctx, b, limit, reportLimit, func(ctx context.Context, s *server) ([]backend.Check, error) {
+	r := send(b, b.servers, retry.LongTimeout, func(ctx context.Context, s *server) ([]backend.Check, error) {
 		found := s.Settings(ctx)
 		if errors.Is(ctx.Err(), context.DeadlineExceeded) || !s.Connected() {
 			return nil, &backend.ServiceError{Msg: s.Address() + " does not answer", Kind: backend.ErrNoAnswer}
@@ -25,7 +25,8 @@ func (b *Backend) Check(ctx context.Context, ttl time.Duration) []backend.Check 
 			}
 		}
 		return found, nil
-	}) {
+	})
+	for _, a := range collect(ctx, b, reportLimit, r) {
 		checks = append(checks, a.value...)
 		if a.err != nil {
 			down = append(down, a.Address())

@@ -11,6 +11,10 @@ import (
 	"github.com/dlock/dlock/backend/internal/rediscommon"
 )
 
+// takeLimit is how long a release waits until a server has answered the request that takes the lock. If the release
+// arrived first, it would find nothing to free.
+const takeLimit = 500 * time.Millisecond
+
 // client makes the requests of one token about one lock.
 type client struct {
 	b     *Backend

@@ -77,7 +77,7 @@ func behindRelays(t *testing.T, s servers) (relays []*relay.Relay, addrs []strin
 // request to one server may take two seconds, so a median of a tenth of the TTL would show a wait.
 func TestTwoDeadOfFive(t *testing.T) {
 	t.Parallel()
-	const ttl, rounds = 4 * requestLimit, 20
+	const ttl, rounds = 8 * time.Second, 20
 	for name, dead := range map[string]func() []string{
 		"closed port": func() []string { return []string{daemon.ClosedAddr(t), daemon.ClosedAddr(t)} },
 		"unresolvable": func() []string {
@@ -513,7 +513,7 @@ func TestLateRequests(t *testing.T) {
 			for _, r := range relays {
 				r.HoldRequests()
 			}
-			answers := send(slow, slow.servers, backendtest.Patience, tt.late(&c, c.attempt()))
+			round := send(slow, slow.servers, backendtest.Patience, tt.late(&c, c.attempt()))
 			h := backendtest.MustAcquire(t, fast, req)
 			s.eventuallyHeld(t)
 			want := req.Token
@@ -526,7 +526,7 @@ func TestLateRequests(t *testing.T) {
 				r.Pass()
 			}
 			for range s {
-				if a := backendtest.Receive(t, answers, "an answer"); !errors.Is(a.err, backend.ErrLost) {
+				if a := backendtest.Receive(t, round.answers, "an answer"); !errors.Is(a.err, backend.ErrLost) {
 					t.Errorf("%s: %v", a.Address(), a.err)
 				}
 			}

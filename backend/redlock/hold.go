@@ -11,6 +11,7 @@ import (
 	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/backend/internal/rediscommon"
 	"github.com/dlock/dlock/internal/boottime"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 // hold is a lock that a majority of the servers granted.
@@ -34,7 +35,7 @@ func (h *hold) now() history { return h.history.after(h.b.clock().Sub(h.began)) 
 // servers can be restarted one after the other.
 func (h *hold) Renew(ctx context.Context) (backend.Lease, error) {
 	sent := h.b.clock()
-	answers := ask(ctx, h.b, limitOf(h.claim.TTL), lateLimit, h.renew)
+	answers := ask(ctx, h.b, lateLimit, h.renew)
 	left, err := agreed(h.b, answers)
 	if err != nil {
 		return backend.Lease{}, err
@@ -45,7 +46,7 @@ func (h *hold) Renew(ctx context.Context) (backend.Lease, error) {
 	}
 	for _, a := range answers {
 		if errors.Is(a.err, backend.ErrLost) {
-			send(h.b, []*server{a.server}, limitOf(h.claim.TTL), h.restore)
+			send(h.b, []*server{a.server}, retry.LongTimeout, h.restore)
 		}
 	}
 	return lease, nil
@@ -87,12 +88,10 @@ func (h *hold) ending(ran *backend.Result) []byte {
 
 // end sends the last request of this hold. Servers that do not answer are asked again until the lease ends there.
 func (h *hold) end(ctx context.Context, last request[struct{}]) error {
-	_, err := agreed(h.b, ask(ctx, h.b, h.claim.TTL, 0, func(ctx context.Context, s *server) (struct{}, error) {
-		return struct{}{}, contend.Release(rediscommon.ForHolder(ctx, h.claim.Token), func(ctx context.Context) error {
-			_, err := last(ctx, s)
-			return err
-		})
+	r := send(h.b, h.b.servers, h.claim.TTL, repeated(contend.Release, func(ctx context.Context, s *server) (struct{}, error) {
+		return last(rediscommon.ForHolder(ctx, h.claim.Token), s)
 	}))
+	_, err := agreed(h.b, collect(ctx, h.b, 0, r))
 	return err
 }
 
@@ -103,7 +102,7 @@ func (b *Backend) Attach(ctx context.Context, name, token string, ttl time.Durat
 		return nil, err
 	}
 	began := b.clock()
-	states, err := agreed(b, ask(ctx, b, queryLimit, lateLimit, func(ctx context.Context, s *server) (state, error) {
+	states, err := agreed(b, ask(ctx, b, lateLimit, func(ctx context.Context, s *server) (state, error) {
 		state, err := s.view(ctx, c.keys)
 		state.leases = slices.DeleteFunc(state.leases, func(l lease) bool { return token == "" || l.Token != token })
 		if err == nil && len(state.leases) == 0 {

@@ -33,7 +33,7 @@ func (s *server) view(ctx context.Context, keys []string) (state, error) {
 
 // states returns the state of the lock on a majority, and on the servers that answer within late after that.
 func (c client) states(ctx context.Context, late time.Duration) ([]state, error) {
-	return agreed(c.b, ask(ctx, c.b, max(queryLimit, c.b.Limits().Connect), late, func(ctx context.Context, s *server) (state, error) { return s.view(ctx, c.keys) }))
+	return agreed(c.b, ask(ctx, c.b, late, func(ctx context.Context, s *server) (state, error) { return s.view(ctx, c.keys) }))
 }
 
 // Inspect returns the state of locks as a majority of the servers knows it. Without names, it returns
@@ -41,7 +41,7 @@ func (c client) states(ctx context.Context, late time.Duration) ([]state, error)
 func (b *Backend) Inspect(ctx context.Context, names ...string) (list []backend.Status, err error) {
 	listed := len(names) == 0
 	if listed {
-		known, err := agreed(b, ask(ctx, b, queryLimit, reportLimit, func(ctx context.Context, s *server) ([]string, error) {
+		known, err := agreed(b, ask(ctx, b, reportLimit, func(ctx context.Context, s *server) ([]string, error) {
 			return s.Names(ctx)
 		}))
 		if err != nil {
@@ -75,7 +75,7 @@ func (b *Backend) inspect(ctx context.Context, names []string, late time.Duratio
 		}
 		keys = append(keys, c.keys[:keyIndex]...)
 	}
-	answers := ask(ctx, b, queryLimit, late, func(ctx context.Context, s *server) (redis.Reply, error) {
+	answers := ask(ctx, b, late, func(ctx context.Context, s *server) (redis.Reply, error) {
 		return s.views(ctx, keys)
 	})
 	if _, err := agreed(b, answers); err != nil {

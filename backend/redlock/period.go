@@ -4,14 +4,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"math/rand/v2"
 	"slices"
 	"time"
 
 	"github.com/google/uuid"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/backend/redis"
 )
 
@@ -40,7 +38,7 @@ func latestPeriod(periods []period) backend.PeriodRecord {
 
 // askPeriod runs an operation of lua/period.lua. If a higher ballot has prevented a majority, it returns that ballot.
 func (c client) askPeriod(ctx context.Context, late time.Duration, operation string, args ...any) (_ backend.PeriodRecord, higher int64, _ error) {
-	answers := ask(ctx, c.b, queryLimit, late, func(ctx context.Context, s *server) (period, error) {
+	answers := ask(ctx, c.b, late, func(ctx context.Context, s *server) (period, error) {
 		reply, err := s.run(ctx, c.keys, operation, args...)
 		return parsePeriod(reply.List(1)), err
 	})
@@ -84,7 +82,7 @@ func (b *Backend) SwapPeriod(ctx context.Context, name string, old backend.Perio
 		if higher == 0 {
 			return err == nil && next.Version == id, err
 		}
-		if err := contend.Sleep(ctx, rand.N(time.Duration(n)*splitPause)); err != nil {
+		if err := b.backOff(ctx, n); err != nil {
 			return false, backend.NetworkError(b.opts.address(), err)
 		}
 		ballot = higher + 1

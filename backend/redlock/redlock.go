@@ -28,6 +28,7 @@
 package redlock
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -77,7 +78,7 @@ func New(opts Options) *Backend {
 	b.life, b.end = context.WithCancel(context.Background())
 	for i, o := range opts.Servers {
 		o.Namespace, o.Warn, o.Reload = opts.Namespace, opts.Warn, opts.reloadServer(i)
-		b.servers = append(b.servers, &server{Node: redis.NewNode(o), index: i})
+		b.servers = append(b.servers, &server{Node: redis.NewNode(o), index: i, addr: cmp.Or(o.Socket, strings.Join(o.Addrs, ","))})
 	}
 	return b
 }

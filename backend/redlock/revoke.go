@@ -39,6 +39,6 @@ func (b *Backend) Revoke(ctx context.Context, name, prefix string, immediately b
 		}
 		request = c.release(finished, 0, ending)
 	}
-	_, err = agreed(b, ask(ctx, b, queryLimit, reportLimit, request))
+	_, err = agreed(b, ask(ctx, b, reportLimit, request))
 	return found.holder(), err
 }

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	goredis "github.com/redis/go-redis/v9"
 
@@ -17,20 +16,6 @@ import (
 	"github.com/dlock/dlock/backend/redis"
 	"github.com/dlock/dlock/internal/limited"
 )
-
-const (
-	requestLimit = 2 * time.Second       // for one request about a lease to one server
-	queryLimit   = 10 * time.Second      // for other requests, which may have to connect first
-	lateLimit    = 50 * time.Millisecond // for the other servers after a majority has decided
-	reportLimit  = time.Second           // the same if every server should answer: inspect, doctor, release --force, Forget
-
-	// takeLimit is how long a release waits until a server has answered the request that takes the lock. If the release
-	// arrived first, it would find nothing to free.
-	takeLimit = 500 * time.Millisecond
-)
-
-// limitOf returns the time limit of a request about a lease of length ttl.
-func limitOf(ttl time.Duration) time.Duration { return min(ttl/4, requestLimit) }
 
 //go:embed lua/*.lua
 var luaFiles embed.FS
@@ -45,6 +30,7 @@ var lockScript = sync.OnceValue(func() *goredis.Script {
 type server struct {
 	*redis.Node
 	index    int
+	addr     string         // under which package retry knows it
 	pending  sync.WaitGroup // requests, including those that nobody waits for
 	reported sync.Once      // the first failure
 }
@@ -93,66 +79,6 @@ func (s *server) refusal(key string, reply redis.Reply) error {
 	default:
 		return &backend.ServiceError{Msg: fmt.Sprintf("%s refused a request as %q", s.Address(), status), Kind: backend.ErrUnavailable}
 	}
-}
-
-// request is one request to one server.
-type request[T any] func(context.Context, *server) (T, error)
-
-// answer is what one server answered.
-type answer[T any] struct {
-	*server
-	value T
-	err   error
-}
-
-// send sends a request to some servers at once. Each request ends after limit, also if nobody waits for
-// its answer.
-func send[T any](b *Backend, servers []*server, limit time.Duration, do request[T]) <-chan answer[T] {
-	answers := make(chan answer[T], len(servers))
-	for _, s := range servers {
-		s.pending.Go(func() {
-			ctx, cancel := context.WithTimeout(b.life, limit)
-			defer cancel()
-			value, err := do(ctx, s)
-			b.report(s, err)
-			answers <- answer[T]{s, value, err}
-		})
-	}
-	return answers
-}
-
-// ask sends a request to all servers and returns one answer for each. Once a majority has agreed, it waits up to late for
-// the other servers. Once no majority is possible, it waits at least lateLimit, so that the caller learns what is wrong.
-// A server that answers "busy" works. So ask does not give up on slow servers while they may complete a working majority.
-func ask[T any](ctx context.Context, b *Backend, limit, late time.Duration, do request[T]) []answer[T] {
-	answers := make([]answer[T], len(b.servers))
-	for i, s := range b.servers {
-		answers[i] = answer[T]{server: s, err: &backend.ServiceError{Msg: s.Address() + " does not answer", Kind: backend.ErrNoAnswer}}
-	}
-	replies, timeout := send(b, b.servers, limit, do), (<-chan time.Time)(nil)
-	for yes, busy, failed := 0, 0, 0; yes+busy+failed < len(answers) && (late > 0 || yes < b.majority()); {
-		taken := busy+failed >= b.veto() && yes+busy >= b.majority()
-		if timeout == nil && (yes >= b.majority() || failed >= b.veto() || taken) {
-			timeout = time.After(max(late, lateLimit))
-		}
-		select {
-		case a := <-replies:
-			answers[a.index] = a
-			switch {
-			case a.err == nil:
-				yes++
-			case errors.Is(a.err, errBusy):
-				busy++
-			default:
-				failed++
-			}
-		case <-timeout:
-			return answers
-		case <-ctx.Done():
-			return answers
-		}
-	}
-	return answers
 }
 
 // majority returns how many servers must agree.

@@ -1,0 +1,110 @@
+package redlock
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/retry"
+)
+
+// progress lets the timeouts of an operation see several servers as one, which answers whenever enough of them have. So the
+// answers of a minority keep no operation alive.
+type progress struct {
+	ctx     context.Context
+	servers []*server
+	needed  int
+	request retry.Request
+	stages  map[*server]stage
+}
+
+// stage is how far one server has come.
+type stage int
+
+const (
+	awaited  stage = iota
+	heard          // since the last report
+	answered       // it works, and owes no more answers
+	broken
+)
+
+func newProgress(ctx context.Context, servers []*server, needed int) *progress {
+	return &progress{ctx, servers, needed, retry.Sent(ctx, pacemaker(servers, needed)), map[*server]stage{}}
+}
+
+// pacemaker returns the address of the slowest among the n quickest servers. Those that have never answered come last.
+func pacemaker(servers []*server, n int) string {
+	times := map[*server]time.Duration{}
+	for _, s := range servers {
+		times[s] = cmp.Or(retry.Timeout(s.addr, 0), backend.MaxTTL)
+	}
+	return slices.SortedFunc(slices.Values(servers), func(a, b *server) int { return cmp.Compare(times[a], times[b]) })[n-1].addr
+}
+
+func (p *progress) hear(s *server) {
+	if p.stages[s] == awaited {
+		p.stages[s] = heard
+		p.report()
+	}
+}
+
+func (p *progress) finish(s *server, err error) {
+	if backend.Retryable(err) {
+		p.stages[s] = broken
+		return
+	}
+	p.stages[s] = answered
+	p.report()
+}
+
+// report restarts the timeouts if enough servers have answered.
+func (p *progress) report() {
+	working := 0
+	for _, stage := range p.stages {
+		if stage == heard || stage == answered {
+			working++
+		}
+	}
+	if working < p.needed {
+		return
+	}
+	p.request.Progressed()
+	p.request = retry.Sent(p.ctx, pacemaker(p.servers, p.needed))
+	maps.DeleteFunc(p.stages, func(_ *server, s stage) bool { return s == heard })
+}
+
+// waitForMinority begins a wait for the remaining servers. It's longer than usual if the others need more than half a second
+// for an answer.
+func (p *progress) waitForMinority(usual time.Duration) <-chan time.Time {
+	slowness := retry.Timeout(pacemaker(p.servers, p.needed), time.Second).Seconds()
+	return p.wait(time.Duration(float64(usual) * slowness))
+}
+
+// waitForTiebreak begins a wait for the remaining servers, whose votes decide since the others disagree.
+func (p *progress) waitForTiebreak() <-chan time.Time {
+	wait := retry.ShortTimeout
+	for _, s := range p.servers {
+		wait = retry.Timeout(s.addr, wait)
+	}
+	return p.wait(wait)
+}
+
+// wait is time.After for a wait that must not use up the timeouts of the operation.
+func (p *progress) wait(d time.Duration) <-chan time.Time {
+	retry.Allow(p.ctx, 2*d)
+	return time.After(d)
+}
+
+// backOff waits for a random time after the nth collision with other clients. They are only separated by pauses that are
+// as long as the answers take.
+func (b *Backend) backOff(ctx context.Context, n int) error {
+	addr := pacemaker(b.servers, b.majority())
+	pause := rand.N(time.Duration(n) * max(splitPause, retry.Timeout(addr, 0)/2))
+	defer retry.Sent(ctx, addr).Progressed()
+	retry.Allow(ctx, pause+retry.ShortTimeout)
+	return retry.Sleep(ctx, pause)
+}
