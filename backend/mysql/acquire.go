@@ -35,7 +35,7 @@ type acquisition struct {
 	locksRow bool  // a connection is reserved for a transaction that keeps the lock
 
 	maybeTaken bool       // a Try that failed may have taken the lock
-	unanswered bool       // or may still take it
+	unanswered bool       // or may still take it, until its connection is closed on the server
 	abandoned  []*session // closed connections whose last statement may still run
 }
 
@@ -48,12 +48,7 @@ func (b *Backend) acquire(ctx context.Context, req backend.Request) (backend.Hol
 	if err := b.Limits().Check(req); err != nil {
 		return nil, err
 	}
-	a := &acquisition{b: b, req: req, lock: b.lockID(req.Name)}
-	hold, err := contend.Acquire(ctx, req, a)
-	if err == nil && a.unanswered {
-		a.stopLateTakes(ctx)
-	}
-	return hold, err
+	return contend.Acquire(ctx, req, &acquisition{b: b, req: req, lock: b.lockID(req.Name)})
 }
 
 // chooseTransaction decides whether an open transaction will keep the lock. Shared holders and slots always use leases, since
@@ -129,6 +124,9 @@ func (a *acquisition) tryOnce(ctx context.Context) (backend.Hold, error) {
 	if err := a.connect(ctx); err != nil {
 		return nil, err
 	}
+	if err := a.stopLateTakes(ctx); err != nil {
+		return nil, err
+	}
 	if err := a.chooseTransaction(ctx); err != nil {
 		return nil, err
 	}
@@ -200,7 +198,7 @@ func (a *acquisition) obstacle(ctx context.Context, st *state, claim record.Clai
 	switch vanished := cmp.Or(a.lost.Busy(), a.restart.before.Busy()); {
 	case vanished != nil:
 		return vanished
-	case !a.s.hasQueueLock:
+	case !a.s.hasQueueLock && !st.wasOurs:
 		return a.behindOthers(ctx, st, claim)
 	case st.marked && len(st.Holders) == 0: // a holder is just leaving, or its row has vanished
 		return a.b.queueLockTaken()
@@ -225,6 +223,7 @@ func (a *acquisition) look(ctx context.Context) (st *state, err error) {
 	a.s.hasQueueLock = st.got[0]
 	if h := st.find(a.req.Token); h != nil && !a.canUse(*h, st.now) {
 		st.drop(h.Token) // an earlier Try took the lock, but no command ran, and this one cannot use it
+		st.wasOurs = true
 	}
 	if err := a.s.correctLeases(ctx, a.lock, st, a.req.Token); err != nil {
 		return nil, err
@@ -256,10 +255,7 @@ func (a *acquisition) hold(ctx context.Context, st *state, h record.Holder, sent
 	if a.locksRow {
 		return a.lockRow(ctx, g)
 	}
-	// The first renewal comes early, and asks the server to keep the connection. So a short command
-	// does not pay for it.
 	g.grant.Lease = backend.NewLease(sent, h.Expires.Sub(st.now), a.req.TTL)
-	g.grant.Lease.Every = backend.Pace(min(a.req.TTL, idleLimit)) // the first renewal keeps the connection open
 	if a.wantsTransaction() {
 		a.b.leasesWarned.Do(func() {
 			a.b.opts.Warn(fmt.Sprintf("%s: mode=pessimistic uses at most %d connections, a quarter of max_connections. Further locks use mode=table",

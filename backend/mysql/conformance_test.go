@@ -26,8 +26,8 @@ func open(t testing.TB, address, namespace string) *Backend {
 // modes are the options that select each mode.
 var modes = []string{"mode=table", "mode=pessimistic"}
 
-// patient waits for a paused server, as with a long connect_timeout. A try that gives up closes its connection, which is
-// also the waiter's place in the queue.
+// patient waits for a paused server, as with a long connect_timeout. A try that gives up closes its connection. Unless it has
+// taken the lock, that costs the waiter its place in the queue.
 type patient struct{ *Backend }
 
 func (p patient) Acquire(ctx context.Context, req backend.Request) (backend.Hold, error) {

@@ -50,6 +50,8 @@ type hold struct {
 // newHold returns the hold for a lock that s has just taken, and takes over s.
 func newHold(ctx context.Context, g granted, s *session) *hold {
 	h := &hold{granted: g}
+	// The first renewal comes early, and asks the server to keep the connection. So a short command does not pay for it.
+	h.grant.Lease.Every = backend.Pace(min(g.holder.TTL, idleLimit))
 	if g.holder.Owner.Kind != backend.Run || !g.b.holders.reserve(dedicatedHolders) {
 		g.b.unlockAndPark(ctx, s)
 		h.mark(g.grant.Lease)
@@ -59,6 +61,10 @@ func newHold(ctx context.Context, g granted, s *session) *hold {
 		if _, err := s.exec(ctx, "DO GET_LOCK(?, 0), RELEASE_LOCK(?)", g.lock.sharedMark(), g.lock.queueLock); err != nil {
 			s.close() // this releases the queue lock too, and the first renewal opens another connection
 		}
+	}
+	// On a slow server, that renewal would occupy the connection just when the start of the run or its release needs it.
+	if g.b.patience(0) > backend.Pace(idleLimit) && s.stay(ctx, g.holder.TTL) == nil {
+		h.grant.Lease.Every = g.grant.Lease.Every
 	}
 	h.dedicated, h.s, s.hasAliveLock = true, s, true
 	g.b.holders.add(h)

@@ -46,7 +46,7 @@ func (in *inspection) lock(name string) *backend.Status {
 
 // read reads the waiters, rows and periods of the named locks, or of all.
 func (in *inspection) read(ctx context.Context, names []string) error {
-	s, namespace := in.s, in.s.b.opts.Namespace
+	s := in.s
 	waiting, err := s.waiters(ctx, "")
 	if err != nil {
 		return err
@@ -55,18 +55,11 @@ func (in *inspection) read(ctx context.Context, names []string) error {
 		lock := in.lock(w.Name)
 		lock.Waiters = append(lock.Waiters, backend.Waiter{Owner: w.Owner, Mode: w.Mode, Waiting: w.now.Sub(w.Since), Alive: true})
 	}
-	add := func(rows []values) error { return in.addLocks(ctx, rows) }
-	err = s.scan(ctx, columns("last_run"), namespace, names, add)
+	add := func(rows []values) error { return in.add(ctx, rows) }
+	namespaces := []string{s.b.opts.Namespace, s.b.periodNS()}
+	err = s.scan(ctx, columns("last_run")+", ns", namespaces, names, add)
 	if number(err) == noSuchColumn { // the table of the first release
-		err = s.scan(ctx, columns("NULL"), namespace, names, add)
-	}
-	if err == nil {
-		err = s.scan(ctx, periodColumns, s.b.periodNS(), names, func(rows []values) error {
-			for _, v := range rows {
-				in.lock(v.text(0)).Period = new(parsePeriod(v[1:]))
-			}
-			return nil
-		})
+		err = s.scan(ctx, columns("NULL")+", ns", namespaces, names, add)
 	}
 	if number(err) == noSuchTable {
 		return nil
@@ -74,32 +67,52 @@ func (in *inspection) read(ctx context.Context, names []string) error {
 	return err
 }
 
-// scan reads the rows with these names in batches, or all rows of a namespace. The first column is the name.
-func (s *session) scan(ctx context.Context, columns, namespace string, names []string, add func([]values) error) error {
-	read := func(condition string, names ...string) ([]values, error) {
-		args := []any{namespace}
-		for _, name := range names {
-			args = append(args, []byte(name))
+// scan reads the rows of namespaces in batches: those with these names, or all. The first column is the name.
+func (s *session) scan(ctx context.Context, columns string, namespaces, names []string, add func([]values) error) error {
+	read := func(condition string, texts ...string) ([]values, error) {
+		var args []any
+		for _, text := range texts {
+			args = append(args, []byte(text))
 		}
-		rows, err := s.query(ctx, fmt.Sprintf("SELECT name, %s FROM %s WHERE ns = ? AND name %s ORDER BY name LIMIT %d", columns, table, condition, batchSize), args...)
+		rows, err := s.query(ctx, fmt.Sprintf("SELECT name, %s FROM %s WHERE %s", columns, table, condition), args...)
 		if err != nil {
 			return nil, err
 		}
 		return rows, add(rows)
 	}
-	for after := ""; len(names) == 0; {
-		rows, err := read("> ?", after)
-		if err != nil || len(rows) < batchSize {
+	for batch := range slices.Chunk(names, batchSize) {
+		if _, err := read("ns "+oneOf(namespaces)+" AND name "+oneOf(batch), slices.Concat(namespaces, batch)...); err != nil {
 			return err
 		}
-		after = rows[batchSize-1].text(0)
 	}
-	for batch := range slices.Chunk(names, batchSize) {
-		if _, err := read("IN (?"+strings.Repeat(", ?", len(batch)-1)+")", batch...); err != nil {
+	for after := ""; len(names) == 0 && len(namespaces) > 0; {
+		rows, err := read(fmt.Sprint("ns = ? AND name > ? ORDER BY name LIMIT ", batchSize), namespaces[0], after)
+		switch {
+		case err != nil:
 			return err
+		case len(rows) < batchSize:
+			namespaces, after = namespaces[1:], ""
+		default:
+			after = rows[batchSize-1].text(0)
 		}
 	}
 	return nil
+}
+
+// oneOf returns a condition with a placeholder for each element of a list that isn't empty.
+func oneOf(list []string) string { return "IN (?" + strings.Repeat(", ?", len(list)-1) + ")" }
+
+// add adds a batch of rows with locks and periods. Their last column is the namespace.
+func (in *inspection) add(ctx context.Context, rows []values) error {
+	var locks []values
+	for _, row := range rows {
+		if v := row[1:]; v.text(colMore) == in.s.b.opts.Namespace {
+			locks = append(locks, row)
+		} else {
+			in.lock(row.text(0)).Period = new(parsePeriod(values{v[colNow], v[colVersion], v[colHolders]}))
+		}
+	}
+	return in.addLocks(ctx, locks)
 }
 
 // addLocks adds the locks in a batch of rows.
@@ -139,7 +152,7 @@ func (in *inspection) addLocks(ctx context.Context, rows []values) error {
 func (in *inspection) isRevoked(ctx context.Context, token string) (revoked bool, err error) {
 	if in.revoked == nil {
 		in.revoked = map[string]bool{}
-		err = in.s.scan(ctx, "version", revokedNS, nil, func(rows []values) error {
+		err = in.s.scan(ctx, "version", []string{revokedNS}, nil, func(rows []values) error {
 			for _, v := range rows {
 				in.revoked[v.text(0)] = true
 			}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/contend"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 // An ID may mean another client's connection: on another server after a failover, behind a proxy that has its own IDs, and on
@@ -42,6 +43,7 @@ func (s *session) kill(ctx context.Context, id uint64) error {
 		if p == nil {
 			return err
 		}
+		ctx = retry.Aside(ctx) // a connection that doesn't end is no progress
 		if err := contend.Sleep(ctx, 2*time.Millisecond); err != nil {
 			return s.b.translate(err)
 		}

@@ -25,6 +25,7 @@ type state struct {
 	got        []bool           // which of the named locks we have
 	unreadable bool             // somebody has the lock, but the list of holders is damaged
 	newer      error            // set if a later release has written the row
+	wasOurs    bool             // an earlier Try took the lock, so the waiters in the queue are behind this request
 	marked     bool             // somebody has the shared mark
 }
 

@@ -30,18 +30,22 @@ func (a *acquisition) Withdraw(ctx context.Context) {
 	if !a.maybeTaken && len(a.abandoned) == 0 {
 		return
 	}
-	// First close the abandoned connections on the server, so that none of them takes the lock later. Each step has its own
-	// time limit, because a distant server needs many round trips for both.
+	// First close the abandoned connections on the server, so that none of them takes the lock later.
 	_ = contend.Undo(ctx, func(ctx context.Context) error { return a.b.with(ctx, a.killAbandoned) })
 	_ = contend.Undo(ctx, func(ctx context.Context) error { return a.b.with(ctx, a.undo) })
 }
 
-// stopLateTakes keeps an unanswered Try from taking the lock again after its release. It must not delay the first renewal,
-// and need not insist, since the server closes a silent connection after idleLimit.
-func (a *acquisition) stopLateTakes(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, backend.Pace(min(a.req.TTL, idleLimit)))
-	defer cancel()
-	_ = a.b.with(ctx, a.killAbandoned)
+// stopLateTakes keeps an unanswered Try from taking the lock after this one has looked, or even after the release. If the server
+// refuses, the request goes on, since the server closes a silent connection after idleLimit.
+func (a *acquisition) stopLateTakes(ctx context.Context) error {
+	if !a.unanswered {
+		return nil
+	}
+	if err := a.killAbandoned(ctx, a.s); err != nil && !backend.Unchanged(err) {
+		return err
+	}
+	a.unanswered = false
+	return nil
 }
 
 // undo releases the lock if an earlier Try took it.
@@ -75,5 +79,6 @@ func (a *acquisition) killAbandoned(ctx context.Context, s *session) error {
 			return err
 		}
 	}
+	a.abandoned = nil
 	return nil
 }
