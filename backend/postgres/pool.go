@@ -95,8 +95,13 @@ func (b *Backend) session(ctx context.Context, idle *session) (*session, error) 
 		return idle, nil
 	}
 	if !p.takesOver {
+		// Answers don't extend this time. A slow login would use up the lease, although the old session probably works.
+		limit := retry.ShortTimeout
+		if deadline, ok := retry.Deadline(ctx); ok {
+			limit = min(limit, time.Until(deadline)/4) // the request needs the rest of its time
+		}
 		var cancel context.CancelFunc
-		ctx, cancel = forReplacing(ctx)
+		ctx, cancel = context.WithTimeout(ctx, limit)
 		defer cancel()
 	}
 	s, err := b.connect(ctx)
@@ -116,22 +121,6 @@ func (b *Backend) session(ctx context.Context, idle *session) (*session, error) 
 		idle.checked = boottime.Now()
 	}
 	return idle, nil
-}
-
-// forReplacing returns the context for a connection that replaces one that may still work. It leaves the request most of its
-// time, both for one answer and in all.
-func forReplacing(ctx context.Context) (context.Context, context.CancelFunc) {
-	silence := retry.ShortTimeout
-	if deadline, ok := retry.Deadline(ctx); ok {
-		silence = min(silence, time.Until(deadline)/4)
-	}
-	deadline, ok := ctx.Deadline()
-	if !ok {
-		return retry.WithTimeout(ctx, silence)
-	}
-	ctx, cancel := context.WithTimeout(ctx, time.Until(deadline)/4)
-	ctx, stop := retry.WithTimeout(ctx, silence)
-	return ctx, func() { stop(); cancel() }
 }
 
 // trusts reports whether s probably leads to the primary.
