@@ -95,7 +95,12 @@ type splitError struct{ backend.BusyError }
 
 func (c *acquisition) tryOnce(ctx context.Context) (*hold, error) {
 	sent, attempt := c.b.clock(), c.attempt()
-	answers := c.takeEverywhere(ctx, attempt)
+	late := lateLimit                                              // at first, wait for all servers, in case two addresses name the same one
+	if c.b.distinct.Load() && c.claim.mode.Kind != backend.Slots { // the first majority may give different slots
+		late = 0
+	}
+	takes := c.takeEverywhere(ctx, attempt)
+	answers := collect(ctx, c.b, late, takes)
 	c.took = c.b.clock().Sub(sent)
 	c.uncertain, c.undo = nil, nil
 	for _, a := range answers {
@@ -118,23 +123,20 @@ func (c *acquisition) tryOnce(ctx context.Context) (*hold, error) {
 			return h, nil
 		}
 	}
+	takes.obsolete.Store(true)
 	send(c.b, c.uncertain, retry.LongTimeout, c.release(attempt, c.fence, c.undo)) // a later attempt ignores it
 	return nil, err
 }
 
-func (c *acquisition) takeEverywhere(ctx context.Context, attempt int64) []answer[vote] {
+func (c *acquisition) takeEverywhere(ctx context.Context, attempt int64) round[vote] {
 	var takes []take
 	c.taken = nil
 	for _, w := range c.witnesses {
 		takes = append(takes, take{Attempt: attempt, Fence: c.fence, Waits: c.waits, Witness: w.attempt, LostLease: w.Lease().Milliseconds()})
 		c.taken = append(c.taken, make(chan struct{}))
 	}
-	late := lateLimit                                              // at first, wait for all servers, in case two addresses name the same one
-	if c.b.distinct.Load() && c.claim.mode.Kind != backend.Slots { // the first majority may give different slots
-		late = 0
-	}
 	sender := c.client
-	return ask(ctx, c.b, late, func(ctx context.Context, s *server) (vote, error) {
+	return send(c.b, c.b.servers, timeoutOf(ctx), func(ctx context.Context, s *server) (vote, error) {
 		defer close(sender.taken[s.index])
 		return sender.take(ctx, s, takes[s.index])
 	})

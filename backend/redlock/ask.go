@@ -3,6 +3,7 @@ package redlock
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"github.com/dlock/dlock/backend"
@@ -12,8 +13,9 @@ import (
 
 // How long the other servers may be silent after a majority has answered. See waitForMinority for a slow majority.
 const (
-	lateLimit   = 50 * time.Millisecond // if the majority has decided
-	reportLimit = time.Second           // the same if every server should answer: inspect, doctor, release --force, Forget
+	lateLimit   = 50 * time.Millisecond  // if the majority has decided
+	splitLimit  = 250 * time.Millisecond // if it disagrees
+	reportLimit = time.Second            // if every server should answer: inspect, doctor, release --force, Forget
 )
 
 // request is one request to one server.
@@ -28,20 +30,24 @@ type answer[T any] struct {
 
 // round is one request that was sent to several servers.
 type round[T any] struct {
-	answers chan answer[T] // one for each server
-	heard   chan *server   // a server has answered on the way, for example to the greeting on a new connection
+	answers  chan answer[T] // one for each server
+	heard    chan *server   // a server has answered on the way, for example to the greeting on a new connection
+	obsolete *atomic.Bool   // set it to keep requests that are still connecting from being sent
 }
 
 // send sends a request to some servers at once. Each request goes on until its server has been silent for timeout, also if
 // nobody waits for its answer.
 func send[T any](b *Backend, servers []*server, timeout time.Duration, do request[T]) round[T] {
 	const roundTrips = 8 // of one request, with a new connection and an unknown script
-	r := round[T]{make(chan answer[T], len(servers)), make(chan *server, roundTrips*len(servers))}
+	r := round[T]{make(chan answer[T], len(servers)), make(chan *server, roundTrips*len(servers)), new(atomic.Bool)}
 	for _, s := range servers {
 		s.pending.Go(func() {
 			ctx, cancel := retry.WithTimeout(b.life, timeout)
 			defer cancel()
 			value, err := do(rediscommon.Listen(ctx, func() {
+				if r.obsolete.Load() {
+					cancel()
+				}
 				select {
 				case r.heard <- s:
 				default:

@@ -86,7 +86,7 @@ func (p *progress) waitForMinority(usual time.Duration) <-chan time.Time {
 
 // waitForTiebreak begins a wait for the remaining servers, whose votes decide since the others disagree.
 func (p *progress) waitForTiebreak() <-chan time.Time {
-	wait := retry.ShortTimeout
+	wait := splitLimit
 	for _, s := range p.servers {
 		wait = retry.Timeout(s.addr, wait)
 	}

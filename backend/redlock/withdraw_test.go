@@ -3,12 +3,17 @@
 package redlock
 
 import (
+	"bytes"
 	"context"
+	"errors"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/backendtest"
+	"github.com/dlock/dlock/backend/backendtest/relay"
+	"github.com/dlock/dlock/backend/internal/testhelp/impatient"
 )
 
 func TestWithdrawalOutlastsAnOutage(t *testing.T) {
@@ -30,4 +35,27 @@ func TestWithdrawalOutlastsAnOutage(t *testing.T) {
 	}
 	withdrawal.Wait()
 	backendtest.MustRelease(t, backendtest.MustAcquire(t, b, requestFor(time.Minute)))
+}
+
+// TestTakeIsNotSentAfterGivingUp lets new connections succeed after the request has failed. The process may end at any
+// moment then, and would leave the lock behind.
+func TestTakeIsNotSentAfterGivingUp(t *testing.T) {
+	t.Parallel()
+	relays, addrs := behindRelays(t, start(t, 3))
+	for _, r := range relays {
+		r.HoldReplies()
+		r.Intercept(func(req relay.Request) {
+			if bytes.Contains(req.Data, []byte("\r\ntake\r\n")) {
+				t.Error("a take was sent")
+			}
+		})
+	}
+	b := use(t, addrs)
+	if _, err := b.Acquire(t.Context(), impatient.NoWait(requestFor(time.Hour))); !errors.Is(err, backend.ErrNoAnswer) {
+		t.Errorf("acquire: %v", err)
+	}
+	for i, r := range relays {
+		r.Pass()
+		b.servers[i].pending.Wait()
+	}
 }

@@ -3,16 +3,21 @@
 package rediscommon_test
 
 import (
+	"errors"
 	"io"
 	"net"
 	"strings"
 	"testing"
 	"time"
 
+	goredis "github.com/redis/go-redis/v9"
+
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/redistest"
+	"github.com/dlock/dlock/backend/backendtest/relay"
 	"github.com/dlock/dlock/backend/redis"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 func TestTLSModes(t *testing.T) {
@@ -63,5 +68,76 @@ func TestSlowConnection(t *testing.T) {
 			s.addrs[i] = s.slowRelay(addr, 3500*time.Millisecond)
 		}
 		backendtest.MustRelease(s.T, backendtest.MustAcquire(s.T, s.open(), exclusive()))
+	})
+}
+
+func TestSlowHandshakeIsProgress(t *testing.T) {
+	t.Parallel()
+	const delay = 2 * time.Second
+	s := redistest.TLS(t)
+	link := relay.New(t, s.Addr())
+	b, err := redis.Open("rediss://"+link.Addr()+"?ca="+s.CA+"&cert="+s.Cert+"&key="+s.Key, backend.Settings{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer b.Close()
+	link.DelayReplies(delay)
+	ctx, cancel := retry.WithTimeout(t.Context(), 2*delay-time.Millisecond)
+	defer cancel()
+	if _, err := b.Inspect(ctx); err != nil {
+		t.Error(err)
+	}
+}
+
+// connections returns a number of the server's statistics about its connections.
+func (s *service) connections(admin *goredis.Client, name string) string {
+	info, err := admin.InfoMap(s.Context(), "clients", "stats").Result()
+	s.must(err)
+	return info["Clients"][name] + info["Stats"][name]
+}
+
+func TestAbandonedRequestClosesItsConnection(t *testing.T) {
+	each(t, "redis", func(s *service) {
+		links, _ := s.behindEndpoints()
+		admin, b := s.servers[0].Client(), s.open()
+		before := s.connections(admin, "connected_clients")
+		backendtest.InspectOne(s.T, b, "j")
+		links[0].HoldReplies()
+		go func() {
+			ctx, cancel := retry.WithTimeout(s.Context(), 100*time.Millisecond)
+			defer cancel()
+			_, _ = b.Inspect(ctx, "j")
+		}()
+		if !backendtest.Poll(retry.QuerySilence/2, func() bool { return s.connections(admin, "connected_clients") == before }) {
+			s.Error("the connection is still open")
+		}
+	})
+}
+
+func TestSlowServerKeepsItsConnections(t *testing.T) {
+	each(t, "redis", func(s *service) {
+		links, _ := s.behindEndpoints()
+		admin, b := s.servers[0].Client(), s.open()
+		h, err := b.Acquire(s.Context(), exclusive())
+		s.must(err)
+		_, err = h.Renew(s.Context()) // loads the script
+		s.must(err)
+		overlap := func() {
+			sent, first := links[0].Requests(), make(chan error)
+			go func() {
+				_, err := h.Renew(s.Context())
+				first <- err
+			}()
+			backendtest.Eventually(s.T, "the first renewal is on its way", func() bool { return links[0].Requests() > sent })
+			_, err := h.Renew(s.Context())
+			s.must(errors.Join(err, <-first))
+		}
+		links[0].DelayReplies(1500 * time.Millisecond)
+		overlap()
+		before := s.connections(admin, "total_connections_received")
+		overlap()
+		if after := s.connections(admin, "total_connections_received"); after != before {
+			s.Errorf("the number of connections has grown from %s to %s", before, after)
+		}
 	})
 }
