@@ -3,25 +3,21 @@ package redis
 import (
 	"context"
 	"errors"
-	"time"
 
 	"github.com/redis/go-redis/v9"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/internal/retry"
 )
 
 // call sends a request to the server, and translates its error. It returns soon after ctx has ended.
-func call[T any](ctx context.Context, b *Backend, request func(redis.UniversalClient) (T, error)) (T, error) {
+func call[T any](ctx context.Context, b *Backend, request func(context.Context, redis.UniversalClient) (T, error)) (T, error) {
 	conn := b.conn.Load()
-	overdue := retry.Timeout(conn.dialer.lastAddr(), hangLimit)
-	end, err := conn.takeTurn(ctx, overdue)
+	watched, end, err := conn.takeTurn(ctx)
 	if err != nil {
 		return *new(T), b.noAnswer(context.Cause(ctx))
 	}
-	began := time.Now()
-	v, err := request(conn.client)
-	end()
+	v, err := request(watched, conn.client)
+	overdue := end()
 	if err == nil {
 		b.served.Store(true)
 		return v, nil
@@ -33,7 +29,7 @@ func call[T any](ctx context.Context, b *Backend, request func(redis.UniversalCl
 	} else {
 		err = b.retryDenied(b.translate(err))
 	}
-	if demoted || (errors.Is(err, backend.ErrNoAnswer) && time.Since(began) >= overdue) {
+	if demoted || (errors.Is(err, backend.ErrNoAnswer) && overdue) {
 		conn.leave()
 	}
 	return v, err

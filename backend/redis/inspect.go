@@ -87,7 +87,7 @@ func status(name, key string, r reply) backend.Status {
 
 // names returns the names of the locks in the namespace, sorted.
 func (b *Backend) names(ctx context.Context) ([]string, error) {
-	found, err := call(ctx, b, func(client redis.UniversalClient) ([]string, error) {
+	found, err := call(ctx, b, func(ctx context.Context, client redis.UniversalClient) ([]string, error) {
 		if c, ok := client.(*redis.ClusterClient); ok {
 			return b.scanCluster(ctx, c)
 		}

@@ -59,7 +59,7 @@ func (n *Node) Names(ctx context.Context) ([]string, error) { return n.b.names(c
 // Do sends plain commands together, and returns their replies: nil for a missing value. It returns the
 // first error of any command. The other commands are executed all the same.
 func (n *Node) Do(ctx context.Context, commands ...[]any) ([]any, error) {
-	return call(ctx, n.b, func(client redis.UniversalClient) ([]any, error) {
+	return call(ctx, n.b, func(ctx context.Context, client redis.UniversalClient) ([]any, error) {
 		p := client.Pipeline()
 		for _, c := range commands {
 			p.Do(ctx, c...)
@@ -82,7 +82,7 @@ func (n *Node) Do(ctx context.Context, commands ...[]any) ([]any, error) {
 
 // Run runs a script.
 func (n *Node) Run(ctx context.Context, script *redis.Script, keys []string, args ...any) (Reply, error) {
-	reply, err := call(ctx, n.b, func(client redis.UniversalClient) (any, error) {
+	reply, err := call(ctx, n.b, func(ctx context.Context, client redis.UniversalClient) (any, error) {
 		reply, err := script.Run(ctx, client, keys, args...).Result()
 		return reply, rediscommon.NameCommand(script.Hash(), err)
 	})

@@ -23,7 +23,7 @@ func (b *Backend) runReplicated(ctx context.Context, s func() script, k lockKeys
 func (b *Backend) evalReplicated(ctx context.Context, s func() script, k lockKeys, args ...any) (reply, error) {
 	args = b.firstArgs(args)
 	type replies struct{ eval, wait *redis.Cmd }
-	got, err := call(ctx, b, func(redis.UniversalClient) (replies, error) {
+	got, err := call(ctx, b, func(ctx context.Context, _ redis.UniversalClient) (replies, error) {
 		node, err := b.nodeOf(ctx, k)
 		if err != nil {
 			return replies{}, err

@@ -38,7 +38,7 @@ func (b *Backend) refuseReplica(ctx context.Context) error {
 	if !b.role.replica.Load() {
 		return nil
 	}
-	_, err := call(ctx, b, func(client redis.UniversalClient) (any, error) { // it may have been promoted
+	_, err := call(ctx, b, func(ctx context.Context, client redis.UniversalClient) (any, error) { // it may have been promoted
 		return nil, client.Process(ctx, redis.NewMapStringInterfaceCmd(ctx, "hello"))
 	})
 	if err != nil || !b.role.replica.Load() {

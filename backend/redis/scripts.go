@@ -66,7 +66,7 @@ func (b *Backend) run(ctx context.Context, s func() script, k lockKeys, args ...
 // eval is run without asking the sentinels.
 func (b *Backend) eval(ctx context.Context, s func() script, k lockKeys, args ...any) (reply, error) {
 	args = b.firstArgs(args)
-	v, err := call(ctx, b, func(client redis.UniversalClient) (any, error) {
+	v, err := call(ctx, b, func(ctx context.Context, client redis.UniversalClient) (any, error) {
 		v, err := client.EvalSha(ctx, s().hash, k, args...).Result()
 		if isUnknownScript(err) {
 			v, err = client.Eval(ctx, s().text, k, args...).Result()
@@ -112,7 +112,9 @@ type answer struct {
 // runEach runs a script that changes nothing for each of the locks, in one round trip. It returns an error if
 // the server does not work. Other errors belong to one lock, and are in its answer.
 func (b *Backend) runEach(ctx context.Context, s func() script, locks []lockKeys) ([]answer, error) {
-	cmds, err := call(ctx, b, func(client redis.UniversalClient) ([]*redis.Cmd, error) { return evalEach(ctx, client, s(), locks) })
+	cmds, err := call(ctx, b, func(ctx context.Context, client redis.UniversalClient) ([]*redis.Cmd, error) {
+		return evalEach(ctx, client, s(), locks)
+	})
 	if err != nil {
 		return nil, err
 	}

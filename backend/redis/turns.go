@@ -3,9 +3,11 @@ package redis
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/dlock/dlock/backend/internal/rediscommon"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 const (
@@ -13,7 +15,7 @@ const (
 	holderTurns = 16
 	otherTurns  = 8
 
-	// hangLimit is the time after which a request is overdue, unless the server is known to be slow. It then gives up its
+	// hangLimit is the silence after which a request is overdue, unless the server is known to be slow. It then gives up its
 	// turn, but may still get its answer.
 	hangLimit = time.Second
 )
@@ -30,9 +32,10 @@ func newTurns() *turns {
 	return &turns{holders: make(chan struct{}, holderTurns), others: make(chan struct{}, otherTurns), pending: map[string]int{}}
 }
 
-// takeTurn waits for a turn, and returns the function to call when the request has ended. It doubts the idle connections once
-// the request is overdue, and at once if a quick server hasn't answered an earlier request of the same holder.
-func (c *connection) takeTurn(ctx context.Context, overdue time.Duration) (end func(), err error) {
+// takeTurn waits for a turn. It returns the context for the request, and the function to call when that has ended, which reports
+// whether it was overdue. It doubts the idle connections once the request is overdue, and at once if a quick server hasn't
+// answered an earlier request of the same holder.
+func (c *connection) takeTurn(ctx context.Context) (_ context.Context, end func() (overdue bool), err error) {
 	t := c.turns
 	token, lane := rediscommon.Holder(ctx), t.others
 	if token != "" {
@@ -42,21 +45,28 @@ func (c *connection) takeTurn(ctx context.Context, overdue time.Duration) (end f
 	case lane <- struct{}{}:
 	default:
 		if err := c.queue(ctx, lane); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 	}
-	if overlaps := t.count(token, 1) > 1; overlaps && overdue <= hangLimit {
+	if t.count(token, 1) > 1 && retry.Timeout(c.dialer.lastAddr(), 0) <= hangLimit {
 		c.doubt()
 	}
-	hangs := time.AfterFunc(overdue, func() {
-		c.doubt()
-		<-lane
-	})
-	return func() {
-		t.count(token, -1)
-		if hangs.Stop() {
+	var left atomic.Bool
+	leave := func() (first bool) {
+		first = !left.Swap(true)
+		if first {
 			<-lane
 		}
+		return first
+	}
+	ctx, stop := retry.AfterSilence(ctx, hangLimit, func() {
+		c.doubt()
+		leave()
+	})
+	return ctx, func() bool {
+		stop()
+		t.count(token, -1)
+		return !leave()
 	}, nil
 }
 

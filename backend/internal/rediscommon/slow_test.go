@@ -132,8 +132,9 @@ func TestSlowServerKeepsItsConnections(t *testing.T) {
 			_, err := h.Renew(s.Context())
 			s.must(errors.Join(err, <-first))
 		}
-		links[0].DelayReplies(1500 * time.Millisecond)
-		overlap()
+		links[0].DelayReplies(1200 * time.Millisecond)
+		overlap() // shows that the server is slow
+		overlap() // opens a second connection, if there is none yet
 		before := s.connections(admin, "total_connections_received")
 		overlap()
 		if after := s.connections(admin, "total_connections_received"); after != before {
