@@ -217,7 +217,7 @@ func TestSlowServers(t *testing.T) {
 		s.eventuallyFree(t)
 	}
 	h := backendtest.MustAcquire(t, b, requestFor(time.Second))
-	delay(350 * time.Millisecond)
+	delay(500 * time.Millisecond)
 	if _, err := h.Renew(t.Context()); !errors.Is(err, backend.ErrUnavailable) && !errors.Is(err, backend.ErrLost) {
 		t.Errorf("a renewal that takes as long as the lease: %v", err)
 	}
