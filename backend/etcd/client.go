@@ -34,10 +34,11 @@ type client struct {
 }
 
 func newClient(o Options) *client {
-	transport := httpclient.NewTransport(httpclient.Options{TLS: o.TLS, Direct: true, Idle: parallelBatches})
+	connections := httpclient.Options{TLS: o.TLS, Direct: true, Idle: parallelBatches}
 	if len(o.Hosts) > 1 {
-		transport.DialContext = dialMember
+		connections.Dial = dialMember
 	}
+	transport := httpclient.NewTransport(connections)
 	return &client{login: o.Login, usual: httpclient.New(httpclient.Bounded(transport, mostRequests)), watches: httpclient.New(transport.Clone())}
 }
 

@@ -24,14 +24,18 @@ type Options struct {
 	Proxy     *url.URL      // nil for HTTPS_PROXY, HTTP_PROXY and NO_PROXY
 	Direct    bool          // use no proxy
 	DialLimit time.Duration // 0 for none
+	Dial      DialFunc      // replaces the usual way to connect, unless it is nil
 	Idle      int           // connections that stay open for each host; 0 means 2
 }
 
 // NewTransport returns a pool of connections. It uses HTTP/1.1, so that a request that is not answered costs only its own
 // connection. A slow connection is still completed after its request was given up, and serves the next one.
 func NewTransport(o Options) *http.Transport {
+	if o.Dial == nil {
+		o.Dial = dial.Dialer{Timeout: o.DialLimit}.DialContext
+	}
 	t := &http.Transport{
-		DialContext:            dial.Dialer{Timeout: o.DialLimit}.DialContext,
+		DialContext:            dialReported(o.Dial),
 		TLSClientConfig:        o.TLS,
 		TLSHandshakeTimeout:    time.Minute,
 		IdleConnTimeout:        time.Minute, // before firewalls forget them

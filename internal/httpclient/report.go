@@ -1,9 +1,12 @@
 package httpclient
 
 import (
+	"context"
 	"crypto/tls"
+	"net"
 	"net/http"
 	"net/http/httptrace"
+	"sync"
 	"sync/atomic"
 
 	"github.com/dlock/dlock/internal/retry"
@@ -19,12 +22,8 @@ func sendReported(next http.RoundTripper, req *http.Request) (*http.Response, er
 	connect := sent()
 	var handshake, request atomic.Pointer[retry.Request] // the request may take another connection than the one it has started
 	request.Store(connect)
-	resp, err := next.RoundTrip(req.WithContext(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
-		ConnectDone: func(_, _ string, err error) {
-			if err == nil {
-				connect.Progressed()
-			}
-		},
+	connecting := context.WithValue(ctx, connectKey{}, connect)
+	resp, err := next.RoundTrip(req.WithContext(httptrace.WithClientTrace(connecting, &httptrace.ClientTrace{
 		TLSHandshakeStart: func() { handshake.Store(sent()) },
 		TLSHandshakeDone: func(_ tls.ConnectionState, err error) {
 			if err == nil {
@@ -41,4 +40,38 @@ func sendReported(next http.RoundTripper, req *http.Request) (*http.Response, er
 		request.Load().Answered()
 	}
 	return resp, err
+}
+
+// connectKey leads to the *retry.Request for which a connection is made.
+type connectKey struct{}
+
+// DialFunc is the type of http.Transport.DialContext.
+type DialFunc = func(ctx context.Context, network, address string) (net.Conn, error)
+
+// dialReported reports a new connection and its first data as progress. TLS 1.2 and proxies need a second round trip before
+// the handshake is done.
+func dialReported(dial DialFunc) DialFunc {
+	return func(ctx context.Context, network, address string) (net.Conn, error) {
+		c, err := dial(ctx, network, address)
+		r, reported := ctx.Value(connectKey{}).(*retry.Request)
+		if err != nil || !reported {
+			return c, err
+		}
+		r.Progressed()
+		return &reportingConn{c, sync.OnceFunc(r.Progressed)}, nil
+	}
+}
+
+type reportingConn struct {
+	net.Conn
+	received func()
+}
+
+// Read implements io.Reader.
+func (c *reportingConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	if n > 0 {
+		c.received()
+	}
+	return n, err
 }

@@ -16,28 +16,45 @@ import (
 	"github.com/dlock/dlock/internal/retry"
 )
 
-// slowServer returns a client and the name of a server in memory. The TLS handshake and each answer take delay.
+// slowConn is the server's end of a connection. What it writes after a read takes delay.
+type slowConn struct {
+	net.Conn
+	delay time.Duration
+	asked bool
+}
+
+func (c *slowConn) Read(p []byte) (int, error) {
+	c.asked = true
+	return c.Conn.Read(p)
+}
+
+func (c *slowConn) Write(p []byte) (int, error) {
+	if c.asked {
+		time.Sleep(c.delay)
+	}
+	c.asked = false
+	return c.Conn.Write(p)
+}
+
+// slowServer returns a client and the name of a server in memory. Its TLS handshake has two round trips.
 func slowServer(t *testing.T, certificates []tls.Certificate, delay time.Duration) (*http.Client, string) {
-	serve := func(c net.Conn) {
-		defer c.Close()
-		time.Sleep(delay)
-		c = tls.Server(c, &tls.Config{Certificates: certificates, SessionTicketsDisabled: true})
+	serve := func(plain net.Conn) {
+		defer plain.Close()
+		c := tls.Server(&slowConn{Conn: plain, delay: delay}, &tls.Config{Certificates: certificates, MaxVersion: tls.VersionTLS12})
 		for in := bufio.NewReader(c); ; {
 			req, err := http.ReadRequest(in)
 			if err != nil {
 				return
 			}
 			io.Copy(io.Discard, req.Body)
-			time.Sleep(delay)
 			io.WriteString(c, "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok")
 		}
 	}
-	transport := NewTransport(Options{Direct: true, TLS: &tls.Config{InsecureSkipVerify: true}})
-	transport.DialContext = func(context.Context, string, string) (net.Conn, error) {
+	transport := NewTransport(Options{Direct: true, TLS: &tls.Config{InsecureSkipVerify: true}, Dial: func(context.Context, string, string) (net.Conn, error) {
 		near, far := net.Pipe()
 		go serve(far)
 		return near, nil
-	}
+	}})
 	t.Cleanup(transport.CloseIdleConnections)
 	return New(Bounded(transport, 1)), "server-" + rand.Text()
 }
