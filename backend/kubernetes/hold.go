@@ -12,6 +12,7 @@ import (
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/backend/record"
+	"github.com/dlock/dlock/internal/boottime"
 )
 
 // hold is a lock that its token holds.
@@ -21,23 +22,38 @@ type hold struct {
 	ttl   time.Duration // for renewals
 	grant backend.Grant
 	seen  atomic.Pointer[lease] // as this process last saw it. Usually nobody else has changed it since
+
+	renewed atomic.Pointer[backend.Lease] // by the last renewal, or nil
 }
 
 // Grant returns the token, the fencing token, the lease and the last run.
 func (h *hold) Grant() backend.Grant { return h.grant }
 
-// Renew extends the lease.
+// errRenewed means that another call of Renew has just succeeded.
+var errRenewed = errors.New("the lease is renewed")
+
+// Renew extends the lease. On a slow server, calls overlap. If all of them wrote, nobody else could change the Lease.
 func (h *hold) Renew(ctx context.Context) (backend.Lease, error) {
 	var length time.Duration
+	before := h.renewed.Load()
 	stored, err := h.b.change(ctx, h.name, h.seen.Swap(nil), func(s *state) (err error) {
-		length, err = h.extend(s)
-		return err
+		if length, err = h.extend(s); err != nil {
+			return err
+		}
+		if last := h.renewed.Load(); last != before && boottime.Now().Sub(last.Sent) < h.ttl/3 {
+			return errRenewed
+		}
+		return nil
 	})
-	if err != nil {
+	if errors.Is(err, errRenewed) {
+		return *h.renewed.Load(), nil
+	} else if err != nil {
 		return backend.Lease{}, err
 	}
+	lease := backend.NewLease(stored.sent, length, h.ttl)
 	h.seen.Store(stored)
-	return backend.NewLease(stored.sent, length, h.ttl), nil
+	h.renewed.Store(&lease)
+	return lease, nil
 }
 
 // extend extends the lease in s, and returns its length.

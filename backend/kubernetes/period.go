@@ -53,7 +53,8 @@ func (b *Backend) SwapPeriod(ctx context.Context, name string, old backend.Perio
 	if len(text) > backend.MaxPeriodSize {
 		return false, fmt.Errorf("%w period: %d bytes long, at most %d are allowed", backend.ErrInvalid, len(text), backend.MaxPeriodSize)
 	}
-	_, err := b.change(ctx, name, b.latestWith(name, old), func(s *state) error {
+	// After a conflict with a renewal of this process, its answer is the best guess. A load could be outdated by the next one.
+	_, err := b.changeFrom(ctx, name, func() *lease { return b.latestWith(name, old) }, func(s *state) error {
 		if s.period().Version != old.Version {
 			return errPeriodChanged
 		}

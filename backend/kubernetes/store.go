@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"time"
 
@@ -84,16 +85,21 @@ func (l *lease) shows(change *lease) bool {
 // change changes a lock. It repeats that if somebody else has changed the Lease meanwhile. It begins with the Lease
 // in known, or loads it if known is nil.
 func (b *Backend) change(ctx context.Context, name string, known *lease, edit func(*state) error) (*lease, error) {
+	return b.changeFrom(ctx, name, func() *lease { return known }, edit)
+}
+
+// changeFrom is change, but calls guess before each write. It loads the Lease unless guess returns one that it hasn't tried.
+func (b *Backend) changeFrom(ctx context.Context, name string, guess func() *lease, edit func(*state) error) (*lease, error) {
+	var tried []*lease
 	for conflicts := 0; ; conflicts++ {
-		if conflicts > 1 {
-			_ = contend.Sleep(ctx, rand.N(firstPause)) // the next request reports the end of ctx
-		}
-		if known == nil {
+		known := guess()
+		if known == nil || slices.Contains(tried, known) {
 			var err error
 			if known, err = b.load(ctx, name); err != nil {
 				return nil, err
 			}
 		}
+		tried = append(tried, known)
 		s, err := b.read(ctx, known, name)
 		if err == nil {
 			err = edit(s)
@@ -107,7 +113,9 @@ func (b *Backend) change(ctx context.Context, name string, known *lease, edit fu
 		if code(err) != http.StatusConflict && !deleted {
 			return stored, err
 		}
-		known = nil
+		if conflicts > 0 { // on a slow server, a short pause could keep it in step with the holder's renewals
+			_ = contend.Sleep(ctx, rand.N(firstPause+boottime.Now().Sub(stored.sent)/2)) // the next request reports the end of ctx
+		}
 	}
 }
 
