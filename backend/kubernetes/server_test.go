@@ -126,7 +126,9 @@ func TestManyLeases(t *testing.T) {
 // TestServerKnowsRenewals checks that the server's times show each renewal. A request that does not wait relies on them.
 func TestServerKnowsRenewals(t *testing.T) {
 	b := use(t, k8stest.Start(t).URL("jobs"))
-	h := backendtest.MustAcquire(t, b, exclusive("j"))
+	req := exclusive("j")
+	req.TTL = 30 * time.Second
+	h := backendtest.MustAcquire(t, b, req)
 	left := func() time.Duration { return backendtest.InspectOne(t, b, "j").Holders[0].Left }
 	backendtest.Eventually(t, "some of the lease is over", func() bool { return left() < 25*time.Second })
 	if _, err := h.Renew(t.Context()); err != nil {
