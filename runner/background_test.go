@@ -222,7 +222,7 @@ func TestWithoutListOfProcesses(t *testing.T) {
 		flags, script string
 		code          int
 	}{
-		"max-run":   {"-max-run 300ms -grace 100ms", "trap '' TERM; sleep 300", 137},
+		"max-run":   {"-max-run 2s -grace 100ms", "trap '' TERM; sleep 300", 137},
 		"survivors": {"", "sleep 0.5 & exit 3", 3},
 	} {
 		for _, wrapper := range [][]string{otherNamespace, withoutProc} {
@@ -249,7 +249,7 @@ func TestForegroundWithoutProc(t *testing.T) {
 	integration.Needs(t, "namespaces")
 	term := newTerminal(t)
 	term.typed(`unshare --user --map-root-user --mount sh -c 'mount -t tmpfs none /proc && exec "$@"' sh ` +
-		`"$RUN" mini -log "$LOG" -max-run 300ms -grace 100ms sh -c 'trap "" TERM; exec sleep 300'; echo co""de=$?` + "\n")
+		`"$RUN" mini -log "$LOG" -max-run 2s -grace 100ms sh -c 'trap "" TERM; exec sleep 300'; echo co""de=$?` + "\n")
 	term.await("code=137")
 }
 

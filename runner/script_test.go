@@ -97,10 +97,13 @@ func TestMaxRunStopsAScriptAndItsOrphans(t *testing.T) {
 	t.Parallel()
 	needsLinux(t, "tags")
 	job := worker(t)
-	r, _ := watch(t, "-max-run 2s -grace 100ms", "trap '' TERM; (env -i setsid "+job+" &); sleep 300")
-	eventually(t, job, func() bool { return running(job) })
+	started := t.TempDir() + "/started" // a busy machine may not get to see the orphan while it lives
+	r, _ := watch(t, "-max-run 5s -grace 100ms", "trap '' TERM; (env -i setsid sh -c ': >"+started+"; exec "+job+"' &); sleep 300")
 	if got := r.finish(); got.Cause != MaxRun || running(job) {
 		t.Errorf("result %+v; the orphan runs: %v", got, running(job))
+	}
+	if _, err := os.Stat(started); err != nil {
+		t.Errorf("the orphan has not started: %v", err)
 	}
 	r.awaitEvent(Killed)
 }

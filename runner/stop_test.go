@@ -98,7 +98,7 @@ func TestSecondSignalKillsAtOnce(t *testing.T) {
 
 func TestMaxRun(t *testing.T) {
 	t.Parallel()
-	r := newRun(t, "-max-run 300ms -grace 200ms", "sh", "-c", deaf)
+	r := newRun(t, "-max-run 2s -grace 200ms", "sh", "-c", deaf)
 	r.begin()
 	if got := r.finish(); got.Cause != MaxRun || got.Signal != unix.SIGKILL {
 		t.Errorf("result %+v, want MaxRun by SIGKILL", got)
@@ -107,7 +107,7 @@ func TestMaxRun(t *testing.T) {
 
 func TestMaxRunCoversSurvivors(t *testing.T) {
 	t.Parallel()
-	r := newRun(t, "-max-run 500ms", "sh", "-c", "sleep 300 & exit 4")
+	r := newRun(t, "-max-run 2s", "sh", "-c", "sleep 300 & exit 4")
 	r.begin()
 	if got := r.finish(); got.Cause != MaxRun || got.Code != 4 {
 		t.Errorf("result %+v, want MaxRun and 4", got)
