@@ -110,12 +110,15 @@ func (h *hold) keep(s *session) {
 
 // Renew implements backend.Hold. After the loss of a connection, the new one gets the alive lock,
 // and also the queue lock if no waiter has it.
-func (h *hold) Renew(ctx context.Context) (lease backend.Lease, err error) {
-	openedAfter := h.renewals.Begin()
-	defer h.renewals.End()
+func (h *hold) Renew(ctx context.Context) (backend.Lease, error) {
+	return h.renewals.Do(ctx, h.b.opts.address(), h.extend)
+}
+
+// extend is a sqlcommon.Renew.
+func (h *hold) extend(ctx context.Context, openedAfter boottime.Instant) (lease backend.Lease, err error) {
 	err = h.with(ctx, openedAfter, func(ctx context.Context, s *session) error {
 		stop := s.interruptIfBlocked(ctx)
-		lease, err = h.renew(ctx, s)
+		lease, err = h.writeLease(ctx, s)
 		return h.explain(ctx, err, stop())
 	})
 	if err != nil {
@@ -128,7 +131,7 @@ func (h *hold) Renew(ctx context.Context) (lease backend.Lease, err error) {
 	return lease, nil
 }
 
-func (h *hold) renew(ctx context.Context, s *session) (backend.Lease, error) {
+func (h *hold) writeLease(ctx context.Context, s *session) (backend.Lease, error) {
 	token, ttl := h.holder.Token, h.holder.TTL
 	var namedLocks []string
 	if h.dedicated {

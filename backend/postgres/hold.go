@@ -76,9 +76,10 @@ type hold struct {
 
 // Renew extends the lease.
 func (h *hold) Renew(ctx context.Context) (backend.Lease, error) {
-	openedAfter := max(h.renewals.Begin(), boottime.Now().Add(-holderSessionAge))
-	defer h.renewals.End()
-	return h.Hold.Renew(purpose{holder: true, openedAfter: openedAfter}.in(ctx))
+	return h.renewals.Do(ctx, h.b.opts.address(), func(ctx context.Context, openedAfter boottime.Instant) (backend.Lease, error) {
+		openedAfter = max(openedAfter, boottime.Now().Add(-holderSessionAge))
+		return h.Hold.Renew(purpose{holder: true, openedAfter: openedAfter}.in(ctx))
+	})
 }
 
 // Release releases the lock.

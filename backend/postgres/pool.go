@@ -96,12 +96,13 @@ func (b *Backend) session(ctx context.Context, idle *session) (*session, error) 
 	}
 	if !p.takesOver {
 		// Answers don't extend this time. A slow login would use up the lease, although the old session probably works.
+		// They don't count as progress either, so a renewal that starts meanwhile opens a new session at its own pace.
 		limit := retry.ShortTimeout
 		if deadline, ok := retry.Deadline(ctx); ok {
 			limit = min(limit, time.Until(deadline)/4) // the request needs the rest of its time
 		}
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, limit)
+		ctx, cancel = context.WithTimeout(retry.Aside(ctx), limit)
 		defer cancel()
 	}
 	s, err := b.connect(ctx)

@@ -9,9 +9,31 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/relay"
 )
+
+// Renewals that overlap on a slow server would each open a connection, and invalidate each other's reads.
+func TestRenewalJoinsOneThatGetsAnswers(t *testing.T) {
+	eachSite(t, false, func(t *testing.T, s site) {
+		link := relay.New(t, s.server)
+		b := open(t, strings.Replace(s.direct, s.server, link.Addr(), 1))
+		h := backendtest.MustAcquire(t, b, lasting("j"))
+		backendtest.Eventually(t, "a renewal shares the lease of an earlier one", func() bool {
+			link.DelayReplies(time.Second)
+			mustRenew(t, h) // shows that the server is slow
+			before := link.Requests()
+			var first backend.Lease
+			var earlier sync.WaitGroup
+			earlier.Go(func() { first, _ = h.Renew(t.Context()) }) // after a failure, the leases differ
+			backendtest.Eventually(t, "the first renewal is on its way", func() bool { return link.Requests() > before })
+			second, err := h.Renew(t.Context())
+			earlier.Wait()
+			return err == nil && second == first
+		})
+	})
+}
 
 // With a short lease, the second try starts while the idle connections still look fresh.
 func TestOverlappingRenewalSkipsIdleConnections(t *testing.T) {
