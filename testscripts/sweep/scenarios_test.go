@@ -226,7 +226,11 @@ func acquire(p *point) {
 
 // acquireNoWait may give up on a silent service, but must then hold nothing.
 func acquireNoWait(p *point) {
-	a := p.victim("acquire", "--no-wait", "--sequence", "7", "job")
+	args := []string{"acquire", "--no-wait", "--sequence", "7", "job"}
+	if p.slow && strings.HasPrefix(p.url, "zk:") { // the manual gives ZooKeeper's greeting only a second without this
+		args = append(args, "--outage", "5s")
+	}
+	a := p.victim(args...)
 	if p.slow {
 		p.expectCode(a, 0)
 	}
