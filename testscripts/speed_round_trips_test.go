@@ -100,6 +100,7 @@ func (row *tripRow) start(b *testing.B, all *sync.WaitGroup) {
 					b.Errorf("%s: %v", row.title, err)
 				}
 			}
+			r.dir = b.TempDir() // acquire would first check the old token file
 			counter := newTripCounter(b, row.url, answerTime)
 			all.Go(func() {
 				if err := r.count(counter); err != nil {
