@@ -40,7 +40,7 @@ func (b *Backend) Check(ctx context.Context, ttl time.Duration) (checks []backen
 
 // checkNode looks at one server; its name comes before what is found.
 func (b *Backend) checkNode(ctx context.Context, node redis.Cmdable, name string) []backend.Check {
-	info, err := node.Info(ctx).Result()
+	info, err := await(ctx, b.workers, func() (string, error) { return node.Info(ctx).Result() })
 	if redis.HasErrorPrefix(err, "NOPERM") {
 		return []backend.Check{backend.Problem("settings", backend.Warn,
 			"grant +info to see eviction, persistence and replicas", "%sthis user may not run INFO", name)}

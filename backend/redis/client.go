@@ -40,7 +40,7 @@ type connection struct {
 // sends only HELLO, and SELECT unless the database is 0.
 func (b *Backend) connect(opts Options) *connection {
 	c := &connection{opts: opts, turns: newTurns()}
-	c.dialer = &dialer{exchanges: &exchanges{opts: &c.opts, byMark: map[time.Time]*exchange{}}}
+	c.dialer = &dialer{exchanges: &exchanges{opts: &c.opts}}
 	c.listeners = &listeners{conn: c, translate: b.translate, byNode: map[string]*listener{}}
 	if opts.Master != "" {
 		c.dialer.sentinels = newSentinels(c.dialer.exchanges)
@@ -89,12 +89,14 @@ func (c *connection) close() error {
 	return c.client.Close()
 }
 
-// newClient returns a client for one server. The library's timeouts are off, because each exchange ends with its context.
+// newClient returns a client for one server. The library's timeout is only for callers without one.
 func (d *dialer) newClient(o *redis.Options) *redis.Client {
 	o.Dialer = d.dial
 	o.Protocol, o.DisableIdentity, o.MaintNotificationsConfig = 3, true, noNotifications()
 	o.MaxRetries, o.DialerRetries = -1, 1
-	o.DialTimeout, o.ReadTimeout, o.WriteTimeout, o.ContextTimeoutEnabled = -1, -1, -1, true
+	o.DialTimeout, o.ContextTimeoutEnabled = -1, true
+	o.ReadTimeout = max(retry.QuerySilence, d.exchanges.opts.Connect)
+	o.WriteTimeout = o.ReadTimeout
 	o.ReadBufferSize, o.WriteBufferSize = bufferSize, bufferSize
 	o.PoolSize, o.MaxIdleConns, o.PipelinePoolSize = poolSize, holderTurns+otherTurns, -1
 	c := redis.NewClient(o)
@@ -156,15 +158,15 @@ func (o *Options) cluster() *redis.ClusterOptions {
 	return &redis.ClusterOptions{
 		Addrs: o.Addrs, Username: o.Username, Password: o.Password,
 		Protocol: 3, DisableIdentity: true, MaintNotificationsConfig: noNotifications(),
-		TLSConfig:    o.TLS,                           // our dialer encrypts, but only this makes the library choose the TLS port of each node
-		MaxRedirects: -1,                              // otherwise, the library also repeats a request after its connection broke
-		ReadTimeout:  -1, ContextTimeoutEnabled: true, // for pipelines
+		TLSConfig:    o.TLS,                                                           // our dialer encrypts, but only this makes the library choose the TLS port of each node
+		MaxRedirects: -1,                                                              // otherwise, the library also repeats a request after its connection broke
+		ReadTimeout:  max(retry.QuerySilence, o.Connect), ContextTimeoutEnabled: true, // for pipelines
 	}
 }
 
 // newSentinelClient returns a client for one of the sentinels.
 func newSentinelClient(x *exchanges, addr string) *redis.Client {
-	d := &dialer{exchanges: x}
+	d := &dialer{exchanges: x, toSentinel: true}
 	return d.newClient(&redis.Options{Addr: addr, Username: x.opts.SentinelUsername, Password: x.opts.SentinelPassword})
 }
 

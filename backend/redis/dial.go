@@ -35,7 +35,7 @@ func (x *exchanges) open(ctx context.Context, network, addr string) (net.Conn, e
 		return nil, err
 	}
 	connecting.Progressed()
-	x.share(addr)
+	x.share(addr, true)
 	if o.TLS == nil || o.Socket != "" {
 		return plain, nil
 	}
@@ -67,7 +67,7 @@ func (c *handshakeConn) Read(p []byte) (int, error) {
 	if c.ctx != nil && c.request != nil && err == nil {
 		c.request.Answered()
 		c.request = nil
-		c.exchanges.share(c.addr)
+		c.exchanges.share(c.addr, true)
 	}
 	return n, err
 }

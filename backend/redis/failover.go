@@ -56,8 +56,7 @@ func (s *sentinels) arePromoting(ctx context.Context, took time.Duration) (bool,
 	}
 	wait += took
 	retry.Allow(ctx, 2*wait)
-	_, end := s.exchanges.begin(ctx, s.opts.Addrs[0])
-	defer end()
+	defer s.exchanges.await(ctx, s.opts.Addrs[0])()
 	select {
 	case <-p.done:
 		return p.promoting(), nil

@@ -37,6 +37,7 @@ type Backend struct {
 	checkEviction sync.Once
 	justAttached  atomic.Bool // the next renewal comes at once, however short the command is
 	role          role
+	workers       workers
 	connected     atomic.Bool // there was a connection
 	served        atomic.Bool // the server has executed a request
 	calls         pending.Calls
@@ -49,7 +50,7 @@ func New(opts Options) *Backend {
 	if opts.Warn == nil {
 		opts.Warn = func(string) {}
 	}
-	b := &Backend{opts: opts, index: indexKey(opts.Namespace), clock: boottime.Now, limits: backend.Limits{
+	b := &Backend{opts: opts, index: indexKey(opts.Namespace), clock: boottime.Now, workers: make(workers), limits: backend.Limits{
 		Kind: "redis", Address: opts.address(), Modes: backend.AllModes,
 		MinTTL: time.Second, MaxTTL: backend.MaxTTL, Memory: Memory, Connect: opts.Connect,
 	}}

@@ -125,8 +125,7 @@ func (s *sentinels) find(ctx context.Context) (string, error) {
 // ask returns a poll that began after the call, and that some sentinel has answered.
 func (s *sentinels) ask(ctx context.Context) (*poll, error) {
 	p, _ := s.start()
-	_, end := s.exchanges.begin(ctx, s.opts.Addrs[0])
-	defer end()
+	defer s.exchanges.await(ctx, s.opts.Addrs[0])()
 	select {
 	case <-p.done:
 		return p, p.err

@@ -9,10 +9,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"syscall"
-	"time"
-
-	"github.com/dlock/dlock/backend/internal/rediscommon"
-	"github.com/dlock/dlock/internal/retry"
 )
 
 // maxUnanswered limits the connections that wait for an answer. A further one closes the one that has waited longest, so
@@ -21,8 +17,9 @@ const maxUnanswered = 48
 
 // dialer opens the connections of one client, and keeps those out of use that may lead to a silent or former master.
 type dialer struct {
-	exchanges *exchanges
-	sentinels *sentinels // nil without sentinels
+	exchanges  *exchanges
+	sentinels  *sentinels // nil without sentinels
+	toSentinel bool       // its answers help other requests to connect
 
 	doubts atomic.Int64 // the number of calls to doubt
 
@@ -105,9 +102,6 @@ type socket struct {
 	trusted   atomic.Int64 // dialer.doubts at the last answer
 	answered  atomic.Bool
 	abandoned atomic.Bool // by makeRoom
-
-	exchange atomic.Pointer[exchange] // nil for subscriptions
-	request  retry.Request            // the last one of that exchange
 }
 
 var errStale = errors.New("the connection may lead to a former master")
@@ -116,25 +110,12 @@ func (s *socket) leadsToFormerMaster() bool {
 	return s.dialer.sentinels != nil && s.dialer.sentinels.current().addr != s.addr
 }
 
-// SetWriteDeadline learns which exchange uses the connection.
-func (s *socket) SetWriteDeadline(t time.Time) error {
-	return s.dialer.exchanges.assign(s, t, s.Conn.SetWriteDeadline)
-}
-
-// SetReadDeadline is like SetWriteDeadline.
-func (s *socket) SetReadDeadline(t time.Time) error {
-	return s.dialer.exchanges.assign(s, t, s.Conn.SetReadDeadline)
-}
-
 // Write sends a request, unless the sentinels have named another master.
 func (s *socket) Write(p []byte) (int, error) {
 	if s.leadsToFormerMaster() {
 		return 0, errStale
 	}
 	s.dialer.expect(s)
-	if e := s.exchange.Load(); e != nil {
-		s.request = retry.Sent(e, s.addr)
-	}
 	return s.Conn.Write(p)
 }
 
@@ -146,28 +127,12 @@ func (s *socket) Read(p []byte) (int, error) {
 	case err == nil:
 		s.answered.Store(true)
 		s.trusted.Store(s.dialer.doubts.Load())
-		s.report(expected)
 	case s.abandoned.Load():
 		err = os.ErrDeadlineExceeded
 	case expected && s.answered.Load():
 		s.dialer.doubt()
 	}
 	return n, err
-}
-
-// report tells the exchange that the first or a later part of its answer has arrived.
-func (s *socket) report(first bool) {
-	e := s.exchange.Load()
-	switch {
-	case e == nil:
-		return
-	case first:
-		s.request.Answered()
-	default:
-		s.request.Progressed()
-	}
-	rediscommon.Heard(e)
-	s.dialer.exchanges.share(s.addr)
 }
 
 // Close closes the connection.

@@ -158,6 +158,9 @@ func (t *timer) stop() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.clock.Stop()
+	if t.Context.Err() == nil && !time.Now().Before(t.expiry()) { // a socket with the same deadline has noticed it first
+		t.expired = true
+	}
 	t.cancel(nil)
 	t.closeDone()
 }
