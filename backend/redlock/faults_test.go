@@ -53,6 +53,15 @@ func (s servers) eventuallyHeld(t testing.TB) {
 	backendtest.Eventually(t, "all servers have the lock", func() bool { return !slices.Contains(s.tokens(t), "") })
 }
 
+// renewUntilHeld renews a lock as a job does. One renewal only restores it on the servers that answer soon after the majority.
+func (s servers) renewUntilHeld(t *testing.T, h backend.Hold) {
+	t.Helper()
+	backendtest.Eventually(t, "all servers have the lock", func() bool {
+		mustRenew(t, h)
+		return !slices.Contains(s.tokens(t), "")
+	})
+}
+
 // loseData deletes all data of some servers.
 func (s servers) loseData(t testing.TB, which ...int) {
 	t.Helper()
@@ -259,8 +268,7 @@ func TestLostData(t *testing.T) {
 	h := backendtest.MustAcquire(t, b, req)
 	s.eventuallyHeld(t)
 	s.loseData(t, 0, 3)
-	mustRenew(t, h)
-	s.eventuallyHeld(t)
+	s.renewUntilHeld(t, h)
 	one := backendtest.InspectOne(t, b, "j")
 	if len(one.Holders) != 1 || one.Holders[0].Owner != req.Owner || one.Fence != h.Grant().Fence {
 		t.Errorf("inspect: %+v", one)
@@ -452,7 +460,7 @@ func TestExpiry(t *testing.T) {
 			s.loseData(t, 0, 3)
 		}
 		if after != "take" {
-			mustRenew(t, h)
+			s.renewUntilHeld(t, h)
 		}
 		s.eventuallyHeld(t)
 		for i, server := range s {
