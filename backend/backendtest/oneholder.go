@@ -21,9 +21,10 @@ func (s Service) faults(l backend.Limits) (tests []test) {
 		tests = append(tests, test{"a waiter honours the longer lease of the waiter ahead", vanishedAfterHandOver, nil})
 	}
 	if s.DialVia != nil {
-		tests = append(tests,
-			test{"a lease counts from the request", leaseCountsFromRequest, nil},
-			test{"slow is not down", slowIsNotDown, nil})
+		tests = append(tests, test{"a lease counts from the request", leaseCountsFromRequest, nil})
+	}
+	if s.DialVia != nil && canReportAnswers() {
+		tests = append(tests, test{"slow is not down", slowIsNotDown, nil})
 	}
 	if s.DialVia != nil && !l.EndsWithConnection {
 		tests = append(tests, test{"a renewal leaves silent connections", renewalLeavesSilentConnections, nil})
