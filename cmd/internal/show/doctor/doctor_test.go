@@ -64,9 +64,10 @@ func (s slowService) Acquire(ctx context.Context, req backend.Request) (backend.
 	return s.Backend.Acquire(ctx, req)
 }
 
+// The waiter needs longer than the TTL to connect, so doctor must keep renewing the first lock.
 func TestSlowConnection(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
-		checks := Examine(t.Context(), slowService{new(memorytest.Server).Open("")}, jobs)
+		checks := Examine(t.Context(), slowService{new(memorytest.Server).Open("")}, Options{TTL: 10 * time.Second})
 		wantCheck(t, checks, "hand-over", backend.OK, "a waiter got the lock")
 	})
 }

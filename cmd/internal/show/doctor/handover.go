@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/boottime"
+	"github.com/dlock/dlock/renew"
 )
 
 const (
@@ -48,19 +50,22 @@ func (d *doctor) startWaiter(ctx context.Context) *waiter {
 
 // handOver lets a second client wait for the test lock, and releases it when that client is in the queue. Waiting may need
 // more rights and abilities than taking a free lock.
-func (d *doctor) handOver(ctx context.Context, first backend.Hold, roundTrip time.Duration) {
+func (d *doctor) handOver(ctx context.Context, first backend.Hold, lease backend.Lease, roundTrip time.Duration) {
 	const check, requests = "hand-over", 10
 	slack := requests * roundTrip
-	brief, cancel := context.WithTimeoutCause(ctx, acquireLimit+slack, errors.New("the waiter was not woken"))
+	brief, cancel := context.WithTimeoutCause(ctx, acquireLimit+2*slack, errors.New("the waiter was not woken"))
 	defer cancel()
+	keeper := renew.Keep(first, lease, renew.Config{})
 	w := d.startWaiter(brief)
 	select {
 	case <-w.waits:
-		d.awaitQueue(brief, w, first, queueLimit+slack)
+		d.awaitQueue(brief, w, queueLimit+slack)
 	case <-w.done:
 	}
 	early := w.hasLock()
-	if early {
+	lease = keeper.Stop()
+	hasExpired := lease.Ends() && boottime.Now() >= lease.Deadline() // the release reports that
+	if early && !hasExpired {
 		d.fail("exclusion", "use another lock service", errors.New("a second client got the lock while the first one held it"))
 	}
 	begun := time.Now()
@@ -96,25 +101,19 @@ func (w *waiter) hasLock() bool {
 	}
 }
 
-// awaitQueue returns when the service lists a waiter, when the waiter has ended, or after limit. It keeps the first lease
-// alive meanwhile.
-func (d *doctor) awaitQueue(ctx context.Context, w *waiter, first backend.Hold, limit time.Duration) {
+// awaitQueue returns when the service lists a waiter, when the waiter has ended, or after limit.
+func (d *doctor) awaitQueue(ctx context.Context, w *waiter, limit time.Duration) {
 	if d.b.Limits().Unordered {
 		limit = settlePause
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	pace := backend.Pace(d.TTL)
-	renewals := time.NewTicker(max(pace, queuePause))
-	defer renewals.Stop()
-	for pause := queuePause; ; pause = min(2*pause, pace/2) {
+	for pause := queuePause; ; pause = min(2*pause, backend.Pace(d.TTL)/2) {
 		select {
 		case <-w.done:
 			return
 		case <-ctx.Done():
 			return
-		case <-renewals.C:
-			_, _ = first.Renew(ctx) // the release shows a loss
 		case <-time.After(pause):
 			if list, err := d.b.Inspect(ctx, d.lock); err == nil && len(list) == 1 && len(list[0].Waiters) > 0 {
 				return

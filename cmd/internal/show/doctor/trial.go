@@ -42,7 +42,7 @@ func (d *doctor) try(ctx context.Context) (backend.Lease, bool) {
 		d.add(backend.Good("take", "took the lock %s, since this user may not use %s", d.lock, probeName))
 	}
 	lease, roundTrip := d.roundTrips(ctx, first)
-	d.handOver(ctx, first, roundTrip)
+	d.handOver(ctx, first, lease, roundTrip)
 	return lease, true
 }
 
@@ -73,7 +73,7 @@ const trips = 5
 func (d *doctor) roundTrips(ctx context.Context, h backend.Hold) (lease backend.Lease, longest time.Duration) {
 	lease = h.Grant().Lease
 	for range trips {
-		renewed, took, err := renew(ctx, h)
+		renewed, took, err := timeRenewal(ctx, h)
 		if d.fail("renew", "without renewals, dlock stops each command when its lease ends", err) {
 			return lease, longest
 		}
@@ -89,8 +89,8 @@ const (
 	renewPause = 500 * time.Millisecond
 )
 
-// renew renews a lease, and returns how long the successful try took.
-func renew(ctx context.Context, h backend.Hold) (backend.Lease, time.Duration, error) {
+// timeRenewal renews a lease, and returns how long the successful try took.
+func timeRenewal(ctx context.Context, h backend.Hold) (backend.Lease, time.Duration, error) {
 	for try := 1; ; try++ {
 		begun := time.Now()
 		lease, err := h.Renew(ctx)
