@@ -124,7 +124,11 @@ func (h *detachedHold) extend(ctx context.Context, sent boottime.Instant) (backe
 			before = &read
 		}
 		data := before.entryData
-		data.Until, data.TTL = before.stat.Mtime+before.lease().Milliseconds(), h.ttl.Milliseconds()
+		data.TTL = h.ttl.Milliseconds()
+		data.Until = 0 // the time may come from the clock of an earlier leader
+		if before.lease() > h.ttl {
+			data.Until = before.stat.Mtime + before.lease().Milliseconds()
+		}
 		stat, err := h.rewrite(ctx, h.entry, data, before.stat.Version)
 		if is(err, zk.ErrBadVersion) {
 			h.seen.CompareAndSwap(before, nil)

@@ -59,10 +59,13 @@ func (h *hold) stored() (entryData, int32) {
 	return h.data, h.version
 }
 
-// learn notes what others have written into this version of the entry.
+// learn notes what others have written into this version of the entry. Overlapping requests may report an older one later.
 func (h *hold) learn(data entryData, version int32) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	if version < h.version {
+		return
+	}
 	h.data.Format, h.data.Revoked, h.data.RevokedBy, h.version = data.Format, data.Revoked, data.RevokedBy, version
 }
 
