@@ -206,14 +206,17 @@ func (a *acquisition) take(ctx context.Context, s *state) (*hold, *state, error)
 func (a *acquisition) hold(ctx context.Context, s *state, e entry, term int64) (h *hold, err error) {
 	h = a.b.newHold(s, e)
 	h.ttl, h.grant.Lease = a.req.TTL, a.lease.lease()
-	if a.req.Detached && e.lease == a.lease.id && a.b.unanswered.Load() {
-		// The process that releases the lock will not know that a late request could use this lease again.
+	moves := a.req.Detached && e.lease == a.lease.id && a.b.unanswered.Load()
+	if moves {
+		// The process that releases the lock will not know that a late request could use this lease again. If one does
+		// so before the lease is revoked, the key goes with it, and the renewal below notices that.
 		if _, err := h.move(ctx, e, a.lease.ttl); err != nil {
 			return nil, err
 		}
 	}
 	late := a.lease.sent.Add(a.lease.ttl / 2) // Wait should have renewed the lease before
-	if e.lease != a.lease.id || a.lease.term != term || boottime.Now() > late || a.req.TTL > a.lease.ttl {
+	isUnproven := moves || e.lease != a.lease.id || a.lease.term != term
+	if isUnproven || boottime.Now() > late || a.req.TTL > a.lease.ttl {
 		h.grant.Lease, err = h.Renew(ctx)
 	}
 	switch {

@@ -81,6 +81,31 @@ func TestExtendWithoutAnswer(t *testing.T) {
 	backendtest.MustRelease(t, h)
 }
 
+// While a longer lease is on its way, a step may renew the old one. The new lease must not end before that.
+func TestSlowExtensionShortensNoLease(t *testing.T) {
+	t.Parallel()
+	server := etcdtest.Start(t)
+	near := open(t, server.URL()+"/x")
+	h := backendtest.MustAcquire(t, near, backendtest.Detached(request("j"), 10*time.Minute))
+	var step atomic.Pointer[backend.Lease]
+	far := open(t, "etcd://"+proxy(t, server, func(path, body string) string {
+		if path == "kv/txn" && strings.Contains(body, "request_put") && step.Load() == nil {
+			time.Sleep(2 * time.Second) // more than the leases differ
+			lease, _ := h.Renew(t.Context())
+			step.Store(&lease)
+		}
+		return ""
+	})+"/x")
+	attached, err := far.Attach(t.Context(), "j", h.Grant().Token, 10*time.Minute+time.Second)
+	if err != nil {
+		t.Fatal(err)
+	}
+	longer, err := attached.Renew(t.Context())
+	if err != nil || step.Load() == nil || longer.Deadline() < step.Load().Deadline() {
+		t.Errorf("the new lease is %+v, but a step relies on %+v: %v", longer, step.Load(), err)
+	}
+}
+
 // TestGivenUpDetached checks that dlock acquire leaves no lock behind when it gives up after it has extended the lock.
 func TestGivenUpDetached(t *testing.T) {
 	t.Parallel()

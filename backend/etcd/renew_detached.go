@@ -9,6 +9,7 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/contend"
+	"github.com/dlock/dlock/internal/boottime"
 )
 
 // errAgain means that a renewal has not extended the lease yet, and must read the entry again.
@@ -77,12 +78,15 @@ func (h *hold) lastSeen(ctx context.Context) (e entry, remembered bool, err erro
 	return e, false, err
 }
 
-// replaceLease gives the entry a new lease of h.ttl. The error is errAgain if the entry has changed, or if etcd has raised
-// the TTL.
+// replaceLease gives the entry a new lease of h.ttl. The error is errAgain if the entry has changed, or if the new lease
+// needs a renewal.
 func (h *hold) replaceLease(ctx context.Context, e entry) (backend.Lease, error) {
 	l, err := h.move(ctx, e, h.ttl)
 	if l == nil || l.ttl != wholeSeconds(h.ttl) {
 		return backend.Lease{}, cmp.Or(err, errAgain)
+	}
+	if gain := l.ttl - e.TTL; gain > 0 && boottime.Now().Sub(l.sent) >= gain {
+		return backend.Lease{}, errAgain // somebody may have renewed the old lease beyond the end of this one
 	}
 	return l.lease(), nil // a majority has stored it, so no leader ends it early
 }
