@@ -166,7 +166,7 @@ func (o *Options) cluster() *redis.ClusterOptions {
 
 // newSentinelClient returns a client for one of the sentinels.
 func newSentinelClient(x *exchanges, addr string) *redis.Client {
-	d := &dialer{exchanges: x, toSentinel: true}
+	d := &dialer{exchanges: x}
 	return d.newClient(&redis.Options{Addr: addr, Username: x.opts.SentinelUsername, Password: x.opts.SentinelPassword})
 }
 

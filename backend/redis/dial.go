@@ -34,8 +34,9 @@ func (x *exchanges) open(ctx context.Context, network, addr string) (net.Conn, e
 	if err != nil {
 		return nil, err
 	}
-	connecting.Progressed()
-	x.share(addr, true)
+	if connecting.Connected() {
+		x.share(addr)
+	}
 	if o.TLS == nil || o.Socket != "" {
 		return plain, nil
 	}
@@ -67,7 +68,7 @@ func (c *handshakeConn) Read(p []byte) (int, error) {
 	if c.ctx != nil && c.request != nil && err == nil {
 		c.request.Answered()
 		c.request = nil
-		c.exchanges.share(c.addr, true)
+		c.exchanges.share(c.addr)
 	}
 	return n, err
 }

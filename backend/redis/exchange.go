@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -18,13 +19,19 @@ const sharePause = 100 * time.Millisecond
 // exchange is the context of one command or pipeline, including the greeting if it needs a new connection.
 type exchange struct {
 	context.Context
-	request retry.Request
+	request   retry.Request
+	connected atomic.Bool
+
+	waiting retry.Request // until then; guarded by exchanges.mu
 }
 
 type exchangeKey struct{}
 
 // Deadline returns when the next answer is due. The client library asks before each read, and watches nothing else.
-func (e *exchange) Deadline() (time.Time, bool) { return retry.Deadline(e.Context) }
+func (e *exchange) Deadline() (time.Time, bool) {
+	e.connected.Store(true) // the socket's deadline is fixed now, so the answers to others must not move ours
+	return retry.Deadline(e.Context)
+}
 
 // Value implements context.Context.
 func (e *exchange) Value(key any) any {
@@ -40,48 +47,40 @@ type exchanges struct {
 	opts *Options
 
 	mu      sync.Mutex
-	pending map[*pendingRequest]struct{}
+	pending map[*exchange]struct{}
 	shared  time.Time // when an answer was last passed on
 }
 
-type pendingRequest struct {
-	ctx     context.Context
-	waiting retry.Request
-	isSent  bool // to the client library, so only a new connection can help it
-}
-
-// await registers a request that waits for others. Their answers count as its progress until done is called.
-func (x *exchanges) await(ctx context.Context, addr string) (done func()) {
-	return x.add(&pendingRequest{ctx: ctx, waiting: retry.Sent(ctx, addr)})
-}
-
-func (x *exchanges) add(p *pendingRequest) (remove func()) {
+// begin registers a request. Until it has a connection or end is called, the answers to others count as its progress.
+func (x *exchanges) begin(ctx context.Context, addr string) (_ *exchange, end func()) {
+	sent := retry.Sent(ctx, addr)
+	e := &exchange{Context: ctx, request: sent, waiting: sent}
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if x.pending == nil {
-		x.pending = map[*pendingRequest]struct{}{}
+		x.pending = map[*exchange]struct{}{}
 	}
-	x.pending[p] = struct{}{}
-	return func() {
+	x.pending[e] = struct{}{}
+	return e, func() {
 		x.mu.Lock()
 		defer x.mu.Unlock()
-		delete(x.pending, p)
+		delete(x.pending, e)
 	}
 }
 
-// share passes an answer of the server at addr on to the requests that may be waiting for it.
-func (x *exchanges) share(addr string, connecting bool) {
+// share passes an answer of the server at addr on to the requests that have no connection yet.
+func (x *exchanges) share(addr string) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if time.Since(x.shared) < sharePause {
 		return
 	}
 	x.shared = time.Now()
-	for p := range x.pending {
-		if connecting || !p.isSent {
-			p.waiting.Progressed()
-			p.waiting = retry.Sent(p.ctx, addr)
-			rediscommon.Heard(p.ctx)
+	for e := range x.pending {
+		if !e.connected.Load() {
+			e.waiting.Progressed()
+			e.waiting = retry.Sent(e, addr)
+			rediscommon.Heard(e)
 		}
 	}
 }
@@ -108,8 +107,8 @@ func (h exchangeHook) run(ctx context.Context, send func(context.Context) error)
 		ctx, cancel = retry.OnServer(ctx, addr, x.opts.nodeTimeout())
 		defer cancel()
 	}
-	e := &exchange{ctx, retry.Sent(ctx, addr)}
-	defer x.add(&pendingRequest{ctx: ctx, waiting: e.request, isSent: true})()
+	e, end := x.begin(ctx, addr)
+	defer end()
 	return h.report(ctx, addr, send(e), &e.request)
 }
 
@@ -118,7 +117,7 @@ func (h exchangeHook) report(ctx context.Context, addr string, err error, reques
 	if err == nil || errors.As(err, new(redis.Error)) {
 		request.Answered()
 		rediscommon.Heard(ctx)
-		h.dialer.exchanges.share(addr, h.dialer.toSentinel)
+		h.dialer.exchanges.share(addr)
 	}
 	return err
 }

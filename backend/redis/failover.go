@@ -56,7 +56,8 @@ func (s *sentinels) arePromoting(ctx context.Context, took time.Duration) (bool,
 	}
 	wait += took
 	retry.Allow(ctx, 2*wait)
-	defer s.exchanges.await(ctx, s.opts.Addrs[0])()
+	_, end := s.exchanges.begin(ctx, s.opts.Addrs[0])
+	defer end()
 	select {
 	case <-p.done:
 		return p.promoting(), nil

@@ -125,7 +125,8 @@ func (s *sentinels) find(ctx context.Context) (string, error) {
 // ask returns a poll that began after the call, and that some sentinel has answered.
 func (s *sentinels) ask(ctx context.Context) (*poll, error) {
 	p, _ := s.start()
-	defer s.exchanges.await(ctx, s.opts.Addrs[0])()
+	_, end := s.exchanges.begin(ctx, s.opts.Addrs[0])
+	defer end()
 	select {
 	case <-p.done:
 		return p, p.err

@@ -17,9 +17,8 @@ const maxUnanswered = 48
 
 // dialer opens the connections of one client, and keeps those out of use that may lead to a silent or former master.
 type dialer struct {
-	exchanges  *exchanges
-	sentinels  *sentinels // nil without sentinels
-	toSentinel bool       // its answers help other requests to connect
+	exchanges *exchanges
+	sentinels *sentinels // nil without sentinels
 
 	doubts atomic.Int64 // the number of calls to doubt
 

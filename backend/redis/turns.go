@@ -72,7 +72,8 @@ func (c *connection) takeTurn(ctx context.Context) (_ context.Context, end func(
 
 // queue waits for room in a full lane.
 func (c *connection) queue(ctx context.Context, lane chan<- struct{}) error {
-	defer c.dialer.exchanges.await(ctx, c.dialer.lastAddr())()
+	_, end := c.dialer.exchanges.begin(ctx, c.dialer.lastAddr())
+	defer end()
 	select {
 	case lane <- struct{}{}:
 		return nil

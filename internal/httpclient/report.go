@@ -8,7 +8,6 @@ import (
 	"net/http/httptrace"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/dlock/dlock/internal/retry"
 )
@@ -49,23 +48,16 @@ type connectKey struct{}
 // DialFunc is the type of http.Transport.DialContext.
 type DialFunc = func(ctx context.Context, network, address string) (net.Conn, error)
 
-// slowConnect is the time from which connecting counts as progress. The kernel of a server that hangs still accepts
-// connections, so each such server would restart the timeout.
-const slowConnect = 250 * time.Millisecond
-
 // dialReported reports a slow new connection and the first data of each as progress. TLS 1.2 and proxies need a second round
 // trip before the handshake is done.
 func dialReported(dial DialFunc) DialFunc {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
-		began := time.Now()
 		c, err := dial(ctx, network, address)
 		r, reported := ctx.Value(connectKey{}).(*retry.Request)
 		if err != nil || !reported {
 			return c, err
 		}
-		if time.Since(began) >= slowConnect {
-			r.Progressed()
-		}
+		r.Connected()
 		return &reportingConn{c, sync.OnceFunc(r.Progressed)}, nil
 	}
 }

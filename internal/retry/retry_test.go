@@ -232,3 +232,20 @@ func TestAfterSilence(t *testing.T) {
 		})
 	}
 }
+
+// A frozen server would otherwise get its silence back with each new connection.
+func TestOnlyASlowConnectIsProgress(t *testing.T) {
+	for connect, want := range map[time.Duration]time.Duration{time.Millisecond: 2 * time.Second, time.Second: 3 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			began := time.Now()
+			ctx, cancel := retry.WithTimeout(t.Context(), 2*time.Second)
+			defer cancel()
+			r := retry.Sent(ctx, newServer(0).address)
+			time.Sleep(connect)
+			r.Connected()
+			if <-ctx.Done(); time.Since(began) != want {
+				t.Errorf("with %v to connect, the timeout came after %v", connect, time.Since(began))
+			}
+		})
+	}
+}

@@ -15,6 +15,8 @@ const (
 	maxLearned = 10 * time.Second
 	// slowAnswer is the answer time from which a message calls a server slow.
 	slowAnswer = 500 * time.Millisecond
+	// slowConnect is the time from which connecting counts as progress.
+	slowConnect = 250 * time.Millisecond
 )
 
 // server is what this process has learned about the server at one address.
@@ -65,12 +67,21 @@ func (r Request) Answered() {
 	r.Progressed()
 }
 
-// Progressed is Answered for an answer whose delay says nothing about the next one, such as the end of a wait on the
-// server, or the kernel's part of a new connection.
+// Progressed is Answered for an answer whose delay says nothing about the next one, such as the end of a wait on the server.
 func (r Request) Progressed() {
 	for t := r.timer; t != nil; t = t.outer {
 		t.answer(r.sent)
 	}
+}
+
+// Connected is Progressed for a new TCP connection, and reports whether it counts. A quick one doesn't, because the kernel of a
+// server that hangs still accepts connections.
+func (r Request) Connected() bool {
+	isSlow := time.Since(r.sent) >= slowConnect
+	if isSlow {
+		r.Progressed()
+	}
+	return isSlow
 }
 
 // Timeout returns how long to wait for one answer of the server at address: the usual time, or longer after slow answers.

@@ -32,7 +32,7 @@ func Dial(ctx context.Context, network, address string) (*Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	connecting.Progressed()
+	connecting.Connected()
 	greeting := retry.Sent(ctx, address)
 	return &Conn{Conn: conn, address: address, login: ctx, pending: &greeting}, nil
 }
