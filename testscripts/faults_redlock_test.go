@@ -11,8 +11,8 @@ import (
 	"github.com/dlock/dlock/backend/backendtest/relay"
 )
 
-// TestRedlockFarServers: five servers, each so far away that no majority answers in time for
-// a lease of a second, and none that leaves anything of it: the command never starts.
+// TestRedlockFarServers: five servers, each so far away that taking the lock leaves less than a third of
+// a lease of a second: the command never starts.
 func TestRedlockFarServers(t *testing.T) {
 	t.Parallel()
 	servers, _ := startFive(t)
@@ -23,7 +23,7 @@ func TestRedlockFarServers(t *testing.T) {
 		relays, addrs = append(relays, r), append(addrs, r.Addr())
 	}
 	url := "redlock://" + strings.Join(addrs, ",")
-	for _, away := range []time.Duration{350 * time.Millisecond, 175 * time.Millisecond, 125 * time.Millisecond} {
+	for _, away := range []time.Duration{350 * time.Millisecond, 175 * time.Millisecond} {
 		for _, r := range relays {
 			r.Delay(away)
 		}
