@@ -50,9 +50,9 @@ type Request struct {
 // the timeouts of ctx wait longer for this answer.
 func Sent(ctx context.Context, address string) Request {
 	r := Request{timerOf(ctx), serverAt(address), time.Now()}
-	wait := Timeout(address, 0)
+	wait := r.server.timeout()
 	for t := r.timer; t != nil; t = t.outer {
-		t.expect(r.server, wait)
+		t.expect(r.server, r.sent, wait)
 	}
 	return r
 }
@@ -69,8 +69,9 @@ func (r Request) Answered() {
 
 // Progressed is Answered for an answer whose delay says nothing about the next one, such as the end of a wait on the server.
 func (r Request) Progressed() {
+	now := time.Now()
 	for t := r.timer; t != nil; t = t.outer {
-		t.answer(r.sent)
+		t.answer(r.sent, now)
 	}
 }
 
@@ -87,10 +88,13 @@ func (r Request) Connected() bool {
 // Timeout returns how long to wait for one answer of the server at address: the usual time, or longer after slow answers.
 // Silence doesn't lengthen it.
 func Timeout(address string, usual time.Duration) time.Duration {
-	s := serverAt(address)
+	return max(usual, serverAt(address).timeout())
+}
+
+func (s *server) timeout() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return max(usual, min(2*s.slowest, maxLearned))
+	return min(2*s.slowest, maxLearned)
 }
 
 // OnServer is WithTimeout for one of several servers, which a client soon gives up to ask another. If that server has used

@@ -26,15 +26,13 @@ func WithBudget(ctx context.Context, d time.Duration) (context.Context, context.
 
 // AfterSilence is like WithTimeout, but calls f instead of ending the context. After stop, f is no longer called.
 func AfterSilence(ctx context.Context, d time.Duration, f func()) (_ context.Context, stop func()) {
-	t := newTimer(ctx, d, observer)
-	cancelCall := context.AfterFunc(t.Context, func() {
-		if t.hasExpired() {
-			f()
-		}
-	})
+	t := &timer{Context: ctx, kind: observer, onExpiry: f}
+	t.start(d)
 	return context.WithValue(ctx, timerKey{}, t), func() {
-		cancelCall()
-		t.stop()
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		t.clock.Stop()
+		t.onExpiry = nil
 	}
 }
 
@@ -59,7 +57,7 @@ func Deadline(ctx context.Context) (time.Time, bool) {
 // Allow gives the next answer under ctx at least d, for a step that is known to take long.
 func Allow(ctx context.Context, d time.Duration) {
 	for t := timerOf(ctx); t != nil; t = t.outer {
-		t.expect(nil, d)
+		t.expect(nil, time.Now(), d)
 	}
 }
 
@@ -99,6 +97,7 @@ type timer struct {
 	lastAnswer time.Time     // began, until there is one
 	server     *server       // of the last request, or nil
 	expired    bool
+	onExpiry   func() // of an observer, until it is stopped
 }
 
 type timerKey struct{}
@@ -109,14 +108,21 @@ func timerOf(ctx context.Context) *timer {
 }
 
 func newTimer(ctx context.Context, d time.Duration, kind timerKind) *timer {
-	now := time.Now()
-	t := &timer{kind: kind, length: d, began: now, lastAnswer: now, outer: timerOf(ctx), done: make(chan struct{})}
+	t := &timer{kind: kind, done: make(chan struct{})}
 	t.Context, t.cancel = context.WithCancelCause(ctx)
 	t.unlink = context.AfterFunc(t.Context, t.closeDone)
+	t.start(d)
+	return t
+}
+
+func (t *timer) start(d time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	t.outer = timerOf(t.Context)
+	t.length = d
+	t.began = time.Now()
+	t.lastAnswer = t.began
 	t.clock = time.AfterFunc(d, t.check)
-	return t
 }
 
 // Done implements context.Context.
@@ -181,7 +187,7 @@ func (t *timer) expiry() time.Time { return later(t.end(), t.awaited) }
 func (t *timer) check() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.Context.Err() != nil {
+	if t.Context.Err() != nil || (t.kind == observer && t.onExpiry == nil) {
 		return
 	}
 	if left := time.Until(t.expiry()); left > 0 {
@@ -189,26 +195,30 @@ func (t *timer) check() {
 		return
 	}
 	t.expired = true
-	t.cancel(context.DeadlineExceeded)
+	if t.kind == observer {
+		go t.onExpiry()
+	} else {
+		t.cancel(context.DeadlineExceeded)
+	}
 }
 
 // expect notes a request whose answer may take d. The server may be nil.
-func (t *timer) expect(s *server, d time.Duration) {
+func (t *timer) expect(s *server, now time.Time, d time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if s != nil {
 		t.server = s
 	}
-	if now := time.Now(); now.Before(t.end()) {
+	if now.Before(t.end()) {
 		t.awaited = later(t.awaited, now.Add(d))
 	}
 }
 
-// answer notes the answer to a request that was sent at this time.
-func (t *timer) answer(sent time.Time) {
+// answer notes an answer that has just arrived.
+func (t *timer) answer(sent, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	now := time.Now()
+	now = later(now, t.lastAnswer)
 	if t.kind == budget {
 		t.extension += now.Sub(later(sent, t.lastAnswer))
 	} else {
