@@ -134,7 +134,7 @@ func TestSlowServerKeepsItsConnections(t *testing.T) {
 		}
 		links[0].DelayReplies(1200 * time.Millisecond)
 		overlap() // shows that the server is slow
-		overlap() // opens a second connection, if there is none yet
+		overlap() // makes sure that the client has two connections
 		before := s.connections(admin, "total_connections_received")
 		overlap()
 		if after := s.connections(admin, "total_connections_received"); after != before {
