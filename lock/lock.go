@@ -72,6 +72,8 @@ type Lock struct {
 	held *held.Lock
 	ctx  context.Context
 	end  context.CancelCauseFunc
+
+	stopWatching func() bool // for a loss
 }
 
 // Acquire takes the lock, and waits for it until ctx ends. The end of ctx does not release it: the caller must call
@@ -95,7 +97,7 @@ func Acquire(ctx context.Context, b backend.Backend, name string, o Options) (*L
 	}
 	l := &Lock{held: taken[0].Lock}
 	l.ctx, l.end = context.WithCancelCause(context.WithoutCancel(ctx))
-	context.AfterFunc(l.held.Context(), func() { l.end(l.cause()) })
+	l.stopWatching = context.AfterFunc(l.held.Context(), func() { l.end(l.cause()) })
 	_, _ = taken[0].Schedule.Claim(ctx, l.held.Grant().Last) // without a period, it only saves what dlock run --once-per needs
 	return l, nil
 }
@@ -182,6 +184,7 @@ func (l *Lock) Release(ctx context.Context) error {
 }
 
 func (l *Lock) release(ctx context.Context, ran *backend.Result) error {
+	l.stopWatching()
 	loss := l.held.Stop()
 	l.end(l.cause())
 	err := l.held.Release(ctx, ran)

@@ -32,6 +32,7 @@ type Config struct {
 	Lost    <-chan error            // receives an error when the service ends the lock; may be nil
 	OnLease func(backend.Lease)     // called with each renewed lease
 	OnError func(error)             // called with the first of several failures, and with nil after the next success
+	OnLoss  func(Loss)              // called before Keeper.Lost receives the loss
 	Now     func() boottime.Instant // boottime.Now if nil
 
 	// OnRisk is called once in a row of failures, with the last useful error, when half of the time
@@ -121,6 +122,9 @@ func (k *Keeper) run() {
 		}
 		now := k.cfg.Now()
 		if loss := k.checkLoss(now, e); loss != nil {
+			if k.cfg.OnLoss != nil {
+				k.cfg.OnLoss(*loss)
+			}
 			k.lost <- *loss
 			return
 		}

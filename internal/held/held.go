@@ -58,7 +58,6 @@ type Lock struct {
 	keeper  *renew.Keeper
 	ctx     context.Context
 	end     context.CancelCauseFunc
-	watched chan struct{} // closed when loss no longer changes
 
 	loss     atomic.Pointer[renew.Loss]
 	onLease  atomic.Pointer[func()]
@@ -71,7 +70,7 @@ type Lock struct {
 // Keep starts to keep a lock that was just granted. If its lease is already old, Keep renews it first. ctx can cancel
 // only that request. The error is an *EarlyLossError, and the lock is then released.
 func Keep(ctx context.Context, hold backend.Hold, o Options) (*Lock, error) {
-	l := &Lock{hold: hold, grant: hold.Grant(), taken: boottime.Now(), cleanup: cleanup.From(ctx), watched: make(chan struct{})}
+	l := &Lock{hold: hold, grant: hold.Grant(), taken: boottime.Now(), cleanup: cleanup.From(ctx)}
 	l.limit = o.finishLimit(l.grant.Lease)
 	lease, err := fresh(ctx, hold, o.Outage)
 	if err != nil {
@@ -84,9 +83,9 @@ func Keep(ctx context.Context, hold backend.Hold, o Options) (*Lock, error) {
 	l.limit = o.finishLimit(lease)
 	l.ctx, l.end = context.WithCancelCause(context.Background())
 	l.keeper = renew.Keep(hold, lease, renew.Config{
-		Grace: o.Grace, Outage: o.Outage, Lost: backend.Lost(hold), OnLease: l.renewed, OnError: o.OnError, OnRisk: o.OnRisk,
+		Grace: o.Grace, Outage: o.Outage, Lost: backend.Lost(hold),
+		OnLease: l.renewed, OnLoss: l.lost, OnError: o.OnError, OnRisk: o.OnRisk,
 	})
-	go l.watch()
 	return l, nil
 }
 
@@ -108,14 +107,9 @@ func fresh(ctx context.Context, hold backend.Hold, outage time.Duration) (backen
 	})
 }
 
-func (l *Lock) watch() {
-	defer close(l.watched)
-	select {
-	case loss := <-l.keeper.Lost():
-		l.loss.Store(&loss)
-		l.end(loss.Err)
-	case <-l.ctx.Done():
-	}
+func (l *Lock) lost(loss renew.Loss) {
+	l.loss.Store(&loss)
+	l.end(loss.Err)
 }
 
 func (l *Lock) renewed(backend.Lease) {
@@ -158,12 +152,6 @@ func (l *Lock) Loss() *renew.Loss { return l.loss.Load() }
 func (l *Lock) Stop() error {
 	l.keeper.Stop()
 	l.end(ErrReleased)
-	<-l.watched
-	select {
-	case loss := <-l.keeper.Lost():
-		l.loss.Store(&loss)
-	default:
-	}
 	if loss := l.Loss(); loss != nil {
 		return loss.Err
 	}

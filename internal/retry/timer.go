@@ -28,7 +28,7 @@ func WithBudget(ctx context.Context, d time.Duration) (context.Context, context.
 func AfterSilence(ctx context.Context, d time.Duration, f func()) (_ context.Context, stop func()) {
 	t := &timer{Context: ctx, kind: observer, onExpiry: f}
 	t.start(d)
-	return context.WithValue(ctx, timerKey{}, t), func() {
+	return t, func() {
 		t.mu.Lock()
 		defer t.mu.Unlock()
 		t.clock.Stop()
@@ -127,6 +127,9 @@ func (t *timer) start(d time.Duration) {
 
 // Done implements context.Context.
 func (t *timer) Done() <-chan struct{} {
+	if t.kind == observer {
+		return t.Context.Done()
+	}
 	if t.Context.Err() != nil {
 		t.closeDone()
 	}
@@ -136,8 +139,8 @@ func (t *timer) Done() <-chan struct{} {
 // Err implements context.Context.
 func (t *timer) Err() error {
 	err := t.Context.Err()
-	if err == nil {
-		return nil
+	if err == nil || t.kind == observer {
+		return err
 	}
 	t.closeDone()
 	if t.hasExpired() {
