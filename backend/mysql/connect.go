@@ -94,7 +94,7 @@ func (b *Backend) logIn(ctx context.Context, config *mysql.Config) (*session, er
 		s.conn, err = connector.Connect(context.WithValue(ctx, connKey{}, s.net))
 	}
 	if err == nil {
-		s.net.LoggedIn()
+		s.net.EndHandshake()
 	}
 	return s, err
 }
@@ -142,7 +142,7 @@ func (s *session) works(ctx context.Context) bool {
 // serverConn is a network connection that reads the server's version and the connection ID from
 // the first packet. The client library does not tell them.
 type serverConn struct {
-	*sqlcommon.Conn
+	*retry.Conn
 	greeting []byte
 	version  string
 	id       uint32

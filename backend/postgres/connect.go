@@ -66,7 +66,7 @@ func (o Options) logIn(ctx context.Context, config pgconn.Config, host pq.Config
 		if err != nil {
 			return nil, err
 		}
-		defer raw.LoggedIn()
+		defer raw.EndHandshake()
 		var conn net.Conn = raw
 		if useTLS {
 			if conn, err = o.startTLS(ctx, raw, host.Host); err != nil {

@@ -40,37 +40,10 @@ func (x *exchanges) open(ctx context.Context, network, addr string) (net.Conn, e
 	if o.TLS == nil || o.Socket != "" {
 		return plain, nil
 	}
-	handshake := &handshakeConn{Conn: plain, ctx: ctx, exchanges: x, addr: addr}
-	defer func() { handshake.ctx = nil }()
+	handshake := retry.BeginHandshake(ctx, plain, addr)
+	handshake.OnAnswer = func() { x.share(addr) }
+	defer handshake.EndHandshake()
 	return dial.StartTLS(ctx, handshake, addr, o.tlsFor(addr))
-}
-
-// handshakeConn reports the round trips of a TLS handshake.
-type handshakeConn struct {
-	net.Conn
-	ctx       context.Context // nil after the handshake
-	exchanges *exchanges
-	addr      string
-	request   *retry.Request // nil once it's answered
-}
-
-// Write sends a request.
-func (c *handshakeConn) Write(p []byte) (int, error) {
-	if c.ctx != nil {
-		c.request = new(retry.Sent(c.ctx, c.addr))
-	}
-	return c.Conn.Write(p)
-}
-
-// Read reads an answer.
-func (c *handshakeConn) Read(p []byte) (int, error) {
-	n, err := c.Conn.Read(p)
-	if c.ctx != nil && c.request != nil && err == nil {
-		c.request.Answered()
-		c.request = nil
-		c.exchanges.share(c.addr)
-	}
-	return n, err
 }
 
 // tlsFor returns the TLS settings for one server. Clusters and sentinels announce servers by IP address, while their
