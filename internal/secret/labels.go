@@ -19,7 +19,7 @@ var labels = sync.OnceValue(func() []label {
 		name      = anyWord()
 		phrase    = anyOf(func(w word) bool { return w.phrase })
 		longWord  = anyOf(func(w word) bool { return !w.short })
-		looseName = `(?:` + longWord + `\w*|(?:` + name + `|(?i:[_-]key))(?:[_\d]\w*)?)` // such as DB_PASS_2
+		looseName = `(?:` + longWord + `\w*|(?:` + name + `|(?i:[_-]key)|\b[a-z]+Key)(?:[_\d]\w*)?)` // such as DB_PASS_2
 	)
 	const (
 		quote  = `\\?["']`
@@ -31,7 +31,7 @@ var labels = sync.OnceValue(func() []label {
 		{regexp.MustCompile(looseName + `(?:` + quote + `)?\]?\s*:?=>?\s*`), anyValue},
 		{regexp.MustCompile(looseName + `(?:` + quote + `)?\s*:\s*\[?` + quoted), anyValue},
 		{regexp.MustCompile(`<[\w:-]*` + looseName + `>([^\s<]).*</`), wholeValue},
-		{regexp.MustCompile(`(?i)authorization(?:` + quote + `)?:\s*`), untilCause},
+		{regexp.MustCompile(`(?i:authorization|(?:^|[<>] |["'])(?:set-)?cookie)(?:` + quote + `)?:\s*`), untilCause},
 		{regexp.MustCompile(`(?i)(?:` + phrase + `|identified (?:with \S+ )?(?:by|as))[ (]+` + quoted), anyValue},
 		{regexp.MustCompile(`[{\[ ]\w*` + name + `:([^\s:])`), structValue},
 		{regexp.MustCompile(field + phrase + `["']?: +`), unlessComplaint},

@@ -55,6 +55,9 @@ Error: invalid token: hunter2 (expired) => Error: invalid token: … (expired)
 Error: token 'hunter2' is revoked => Error: token '…' is revoked
 Authorization: OAuth id=1, signature=swordfish => Authorization: …
 > Authorization: Basic c3dvcmQ= => > Authorization: …
+< Set-Cookie: sid=swordfish; Path=/ => < Set-Cookie: …
+{'Cookie': 'sid=swordfish', 'Host': 'db'} => {'Cookie': …, 'Host': 'db'}
+  encryptionKey: swordfish =>   encryptionKey: …
 x password=a -H "Authorization: Basic swordfish" => x password=…: …
 cannot open app:sword@fish@tcp(db:3306)/shop: refused => cannot open app:…@tcp(db:3306)/shop: refused
 Command failed: mysqldump -u root -psword fish: exit 2 => Command failed: mysqldump …: exit 2
@@ -91,6 +94,8 @@ job.sh: 3: API_TOKEN: parameter not set
 SyntaxError: Unexpected token '<' in JSON
 Error from server (NotFound): secret "db" not found
 missing bearer token
+failed to parse cookie: unexpected end
+NoSuchKey: backup.tar
 dial tcp auth:8080: connection refused
 thread 'main' panicked at app::auth::login2
 not authorized to perform: secretsmanager:GetSecretValue on this resource
