@@ -50,7 +50,7 @@ func (h *hosts) Next() (string, bool) {
 			select {
 			case <-time.After(pause/2 + rand.N(pause/2)):
 			case <-h.s.hurry:
-			case <-h.s.ended:
+			case <-h.s.life.Done():
 			}
 		}
 	}
@@ -99,14 +99,13 @@ func (s *session) skipPause(ctx context.Context) {
 
 // dial connects the client library to a server. It has no timeout, and only gives up for a server that answers first.
 func (s *session) dial(_, address string, _ time.Duration) (net.Conn, error) {
-	s.mu.Lock()
 	if s.hasEnded() {
-		s.mu.Unlock()
 		return nil, zk.ErrClosing
 	}
-	ctx, cancel := context.WithCancel(context.Background())
+	ctx, cancel := context.WithCancel(s.life)
 	defer cancel()
-	s.server, s.stopDial = address, cancel
+	s.mu.Lock()
+	s.server = address
 	s.mu.Unlock()
 
 	stopProbes := s.expectHandshake(address, cancel)

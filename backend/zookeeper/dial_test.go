@@ -9,7 +9,7 @@ import (
 // The end of a round would make a start with --no-wait give up, and a holder pause.
 func TestServerThatAProbeFoundIsTriedAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &session{unreachable: make(chan struct{}, 1)}
+		s := &session{life: t.Context(), unreachable: make(chan struct{}, 1)}
 		h := &hosts{s: s, servers: []string{"a", "b", "c"}}
 		for range h.servers {
 			h.Next()

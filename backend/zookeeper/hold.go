@@ -153,7 +153,7 @@ func (h *hold) awaitChange(ctx context.Context) error {
 	}
 	select {
 	case <-events:
-	case <-h.s.ended:
+	case <-h.s.life.Done():
 	case <-ctx.Done():
 	}
 	return nil

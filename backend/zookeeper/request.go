@@ -66,15 +66,12 @@ func roundTrip[T any](ctx context.Context, s *session, send func(*zk.Conn) (T, e
 // awaitConnection waits until a server has accepted the session. If giveUp is not nil, a value from it ends the wait too.
 func (s *session) awaitConnection(ctx context.Context, giveUp <-chan struct{}) error {
 	s.mu.Lock()
-	if !s.up && s.cameUp == nil {
-		s.cameUp = make(chan struct{})
-	}
-	cameUp, server := s.cameUp, s.server
+	up, cameUp, server := s.up, s.cameUp, s.server
 	s.mu.Unlock()
 	if s.hasEnded() {
 		return s.expiredError()
 	}
-	if cameUp == nil {
+	if up {
 		return nil
 	}
 	r := retry.Sent(ctx, server)
@@ -83,7 +80,7 @@ func (s *session) awaitConnection(ctx context.Context, giveUp <-chan struct{}) e
 	case <-cameUp:
 		r.Progressed() // the time includes that of an outage
 		return nil
-	case <-s.ended:
+	case <-s.life.Done():
 		return s.expiredError()
 	case <-giveUp:
 	case <-ctx.Done():
@@ -123,7 +120,7 @@ func call[T any](ctx context.Context, s *session, send func(*zk.Conn) (T, error)
 		}
 		_, why := s.isUp()
 		return none, s.b.translate(r.err, why)
-	case <-s.ended:
+	case <-s.life.Done():
 		return none, s.expiredError()
 	case <-ctx.Done():
 		up, why := s.isUp()
@@ -156,7 +153,7 @@ func (s *session) awaitRequests() {
 	for done := range pending {
 		select {
 		case <-done:
-		case <-s.ended:
+		case <-s.life.Done():
 		}
 	}
 }
@@ -247,10 +244,8 @@ func (s *session) hasWatches() bool {
 // granted returns the session timeout that the server has granted. It waits for that until no server accepts the
 // session.
 func (s *session) granted(ctx context.Context) (time.Duration, error) {
-	select {
-	case <-s.greeted:
-		return s.timeout(), nil
-	default:
+	if timeout := s.timeout(); timeout > 0 {
+		return timeout, nil
 	}
 	if err := s.awaitConnection(ctx, s.unreachable); err != nil {
 		return 0, err

@@ -23,6 +23,9 @@ type session struct {
 	asked time.Duration // the timeout
 	holds atomic.Bool   // the session holds a lock
 
+	life      context.Context // ends when the session has expired, or when we have closed it
+	markEnded context.CancelFunc
+
 	refusals atomic.Int64 // connections that have ended after codeLoginRequired
 	breaks   atomic.Int64 // connections that have ended in another way
 
@@ -35,8 +38,6 @@ type session struct {
 
 	unreachable chan struct{} // receives when none of the servers has accepted the session
 	hurry       chan struct{} // a value ends the pause before the next connection
-	greeted     chan struct{} // closed when the server has granted a timeout
-	ended       chan struct{} // closed when the session has expired, or when we have closed it
 
 	mu      sync.Mutex
 	id      int64 // 0 before the first greeting
@@ -47,9 +48,8 @@ type session struct {
 	watched map[string]bool        // paths that the client library watches
 	pending map[chan struct{}]bool // for each request without an answer, closed when it has one
 
-	server   string             // the address of the latest connection, which may still be in the making; at first, all of them
-	stopDial context.CancelFunc // gives up making it; nil before the first
-	cameUp   chan struct{}      // closed when up is set next; nil unless a request waits for that
+	server string        // the address of the latest connection, which may still be in the making; at first, all of them
+	cameUp chan struct{} // closed and replaced whenever a server accepts the session
 }
 
 // open starts a session. The server may grant another timeout.
@@ -57,8 +57,9 @@ func (b *Backend) open(timeout time.Duration) (*session, error) {
 	const sendBuffer = 256 << 10 // bytes, more than any of our requests
 	s := &session{
 		b: b, server: strings.Join(b.opts.Addrs, ","), asked: timeout, uses: map[*use]bool{}, pending: map[chan struct{}]bool{}, unreachable: make(chan struct{}, 1),
-		hurry: make(chan struct{}), greeted: make(chan struct{}), ended: make(chan struct{}), watched: map[string]bool{},
+		hurry: make(chan struct{}), cameUp: make(chan struct{}), watched: map[string]bool{},
 	}
+	s.life, s.markEnded = context.WithCancel(context.Background())
 	timeout = min(timeout, math.MaxInt32*time.Millisecond)
 	var err error
 	s.conn, _, err = zk.Connect(b.opts.Addrs, timeout,
@@ -88,9 +89,8 @@ func (s *session) connected(sent boottime.Instant, granted time.Duration, id int
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.dialErr = nil
-	if s.id == 0 && id != 0 {
+	if s.id == 0 {
 		s.id = id
-		close(s.greeted)
 	}
 	if id == 0 || id != s.id {
 		s.expire()
@@ -122,10 +122,8 @@ func (s *session) event(e zk.Event) {
 		switch e.State {
 		case zk.StateHasSession:
 			s.up = !s.hasEnded()
-			if s.cameUp != nil {
-				close(s.cameUp)
-				s.cameUp = nil
-			}
+			close(s.cameUp)
+			s.cameUp = make(chan struct{})
 		case zk.StateExpired:
 			s.expire()
 		case zk.StateDisconnected:
@@ -160,21 +158,7 @@ func (u *use) forgetChanges() {
 	}
 }
 
-func (s *session) hasEnded() bool {
-	select {
-	case <-s.ended:
-		return true
-	default:
-		return false
-	}
-}
-
-// markEnded closes s.ended. The caller holds s.mu.
-func (s *session) markEnded() {
-	if !s.hasEnded() {
-		close(s.ended)
-	}
-}
+func (s *session) hasEnded() bool { return s.life.Err() != nil }
 
 // expire handles the end of the session on the server. The caller holds s.mu.
 func (s *session) expire() {
@@ -201,9 +185,7 @@ func (s *session) address() string {
 // close ends the session on the server, which then deletes its ephemeral nodes.
 func (s *session) close() {
 	if up, _ := s.isUp(); up {
-		s.mu.Lock()
 		s.markEnded()
-		s.mu.Unlock()
 		s.conn.Close()
 	}
 	s.abandon()
@@ -211,11 +193,8 @@ func (s *session) close() {
 
 // abandon disconnects. The session lasts until its timeout.
 func (s *session) abandon() {
-	s.mu.Lock()
 	s.markEnded()
-	if s.stopDial != nil {
-		s.stopDial()
-	}
+	s.mu.Lock()
 	w := s.wire
 	s.mu.Unlock()
 	if w != nil {

@@ -77,7 +77,7 @@ func (w *waiter) wait(ctx context.Context) error {
 	}
 	select {
 	case <-w.use.changed:
-	case <-w.s.ended:
+	case <-w.s.life.Done():
 	case <-timer:
 	case <-ctx.Done():
 		if up, why := w.s.isUp(); !up {

@@ -14,7 +14,7 @@ func TestOnlyWaitersWithCredentialsPoll(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			w := waiter{lock: New(opts).lock(&session{up: true}, "j"), use: new(use), timeout: 30 * time.Second}
+			w := waiter{lock: New(opts).lock(&session{life: t.Context(), up: true}, "j"), use: new(use), timeout: 30 * time.Second}
 			ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 			defer cancel()
 			if polls := w.wait(ctx) == nil; polls != wantPoll {

@@ -1,6 +1,7 @@
 package zookeeper
 
 import (
+	"context"
 	"encoding/binary"
 	"io"
 	"net"
@@ -36,7 +37,7 @@ func TestWireReadsAlong(t *testing.T) {
 	for size := 1; size <= len(talk); size = max(size+1, size*5/4) {
 		now := at(0)
 		b := &Backend{clock: func() boottime.Instant { return now }}
-		s := &session{b: b, greeted: make(chan struct{}), ended: make(chan struct{})}
+		s := &session{b: b, life: t.Context()}
 		w := &wire{greeting: retry.Sent(t.Context(), ""), s: s}
 		for i := range 4 {
 			w.sent = append(w.sent, at(float64(i)))
@@ -62,8 +63,9 @@ func FuzzWire(f *testing.F) {
 			return
 		}
 		b := &Backend{clock: boottime.Now}
-		s := &session{b: b, id: 1, greeted: make(chan struct{}), ended: make(chan struct{})}
-		close(s.ended) // otherwise the session would close its connection, and has none
+		s := &session{b: b, id: 1}
+		s.life, s.markEnded = context.WithCancel(t.Context())
+		s.markEnded() // otherwise the session would close its connection, and has none
 		w := &wire{greeting: retry.Sent(t.Context(), ""), s: s, sent: make([]boottime.Instant, 3)}
 		for ; len(data) > size; data = data[size:] {
 			w.scan(data[:size])
@@ -90,7 +92,7 @@ func TestWireHoldsAnswersUntilWatchesAreSet(t *testing.T) {
 			ours, theirs := net.Pipe()
 			defer theirs.Close()
 			go io.Copy(io.Discard, theirs)
-			s := &session{b: &Backend{clock: boottime.Now}, greeted: make(chan struct{}), ended: make(chan struct{})}
+			s := &session{b: &Backend{clock: boottime.Now}, life: t.Context()}
 			s.watched = map[string]bool{"/x": true}
 			w := &wire{Conn: ours, greeting: retry.Sent(t.Context(), ""), s: s, sent: make([]boottime.Instant, 1)}
 			w.scan(frame(0, 10_000, 0x1234, 21))
