@@ -60,10 +60,7 @@ func (b *Backend) checkSession(ctx context.Context, ttl time.Duration) backend.C
 // checkQuorum checks the number of servers. The ensemble lists them in a node.
 func (b *Backend) checkQuorum(ctx context.Context, s *session) backend.Check {
 	const configNode = "/zookeeper/config"
-	config, err := call(ctx, s, func(c *zk.Conn) ([]byte, error) {
-		data, _, err := c.Get(configNode)
-		return data, err
-	})
+	config, _, err := fetch(ctx, s, (*zk.Conn).Get, configNode)
 	if err != nil && !is(err, zk.ErrNoNode) {
 		return backend.Problem("quorum", backend.Warn, "let this user read "+configNode, "the members of the ensemble cannot be seen: %v", err)
 	}

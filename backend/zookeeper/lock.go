@@ -47,23 +47,19 @@ type state struct {
 
 // list reads the queue.
 func (l lock) list(ctx context.Context) (state, error) {
-	s, err := call(ctx, l.s, func(c *zk.Conn) (state, error) {
-		nodes, stat, err := c.Children(l.dir)
-		if err != nil {
-			return state{}, err
-		}
-		created := (stat.Cversion + stat.NumChildren) / 2 // Cversion counts the creations and the deletions
-		return state{entries: parse(nodes), created: created, foreign: isForeign(stat), stat: *stat}, nil
-	})
+	nodes, stat, err := fetch(ctx, l.s, (*zk.Conn).Children, l.dir)
 	if is(err, zk.ErrNoNode) {
 		return state{missing: true}, nil
+	} else if err != nil {
+		return state{}, l.b.lacks(err, l.dir, "read its children")
 	}
-	return s, l.b.lacks(err, l.dir, "read its children")
+	created := (stat.Cversion + stat.NumChildren) / 2 // Cversion counts the creations and the deletions
+	return state{entries: parse(nodes), created: created, foreign: isForeign(&stat), stat: stat}, nil
 }
 
 // catchUp waits until the server of this session has all changes that the leader has made so far.
 func (l lock) catchUp(ctx context.Context) error {
-	err := do(ctx, l.s, func(c *zk.Conn) error { _, err := c.Sync(l.dir); return err })
+	err := l.s.do(ctx, func(c *zk.Conn) error { _, err := c.Sync(l.dir); return err })
 	if is(err, zk.ErrNoNode) {
 		return nil
 	}
@@ -121,7 +117,7 @@ func (l lock) multi(ctx context.Context, changes ...any) ([]zk.MultiResponse, er
 
 // delete deletes one node.
 func (l lock) delete(ctx context.Context, node string) error {
-	return do(ctx, l.s, func(c *zk.Conn) error { return c.Delete(node, anyVersion) })
+	return l.s.do(ctx, func(c *zk.Conn) error { return c.Delete(node, anyVersion) })
 }
 
 // deletions returns the requests that delete nodes of the queue, if the first one has this version.

@@ -15,15 +15,14 @@ var errLoginRequired = errors.New("the server requires a login")
 
 // sendToAnyServer sends a request. If a server requires another kind of login, the session moves on to the next one, which
 // may not have that setting yet. The error is errLoginRequired once there was a refusal for each server.
-func sendToAnyServer[T any](ctx context.Context, s *session, send func(*zk.Conn) (T, error)) (T, error) {
+func (s *session) sendToAnyServer(ctx context.Context, send func(*zk.Conn) error) error {
 	for range s.b.opts.Addrs {
 		refusals, breaks := s.refusals.Load(), s.breaks.Load()
-		v, err := request(ctx, s, send)
+		err := s.request(ctx, send)
 		ignored := is(err, zk.ErrConnectionClosed) && s.refusals.Load() > refusals && s.breaks.Load() == breaks
 		if !ignored && !hasCode(err, codeLoginRequired) {
-			return v, err
+			return err
 		}
 	}
-	var none T
-	return none, errLoginRequired
+	return errLoginRequired
 }

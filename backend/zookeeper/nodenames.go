@@ -103,7 +103,7 @@ func (b *Backend) create(ctx context.Context, s *session, path string) error {
 }
 
 func (b *Backend) createAs(ctx context.Context, s *session, path string, container bool) error {
-	return do(ctx, s, func(c *zk.Conn) (err error) {
+	return s.do(ctx, func(c *zk.Conn) (err error) {
 		if container {
 			_, err = c.CreateContainer(path, nil, zk.FlagContainer, b.opts.acl())
 		} else {

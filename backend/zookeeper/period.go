@@ -92,10 +92,7 @@ func (l lock) replacePeriod(ctx context.Context, version string, text []byte) er
 // makePeriods creates the node above all periods. It gets the ACL of the node above all runs, which an administrator may have
 // opened for several users. Otherwise it would belong to the first of them.
 func (l lock) makePeriods(ctx context.Context) error {
-	acl, err := call(ctx, l.s, func(c *zk.Conn) ([]zk.ACL, error) {
-		acl, _, err := c.GetACL(path.Dir(l.runs))
-		return acl, err
-	})
+	acl, _, err := fetch(ctx, l.s, (*zk.Conn).GetACL, path.Dir(l.runs))
 	if err != nil && !backend.Unchanged(err) {
 		return err
 	}
@@ -103,7 +100,7 @@ func (l lock) makePeriods(ctx context.Context) error {
 	if err != nil || slices.ContainsFunc(acl, hidden) {
 		acl = l.b.opts.acl()
 	}
-	err = do(ctx, l.s, func(c *zk.Conn) error {
+	err = l.s.do(ctx, func(c *zk.Conn) error {
 		_, err := c.Create(path.Dir(l.period), nil, zk.FlagPersistent, acl)
 		return err
 	})

@@ -29,7 +29,7 @@ func (s *session) logIn(ctx context.Context) error {
 	if now.Auth == s.login.sent {
 		return s.login.refusal
 	}
-	_, err := roundTrip(ctx, s, func(c *zk.Conn) (any, error) { return nil, c.AddAuth(now.AuthScheme, []byte(now.Auth)) })
+	err := s.roundTrip(ctx, func(c *zk.Conn) error { return c.AddAuth(now.AuthScheme, []byte(now.Auth)) })
 	if err == nil || is(err, zk.ErrAuthFailed) {
 		s.login.sent, s.login.refusal = now.Auth, err
 	}
@@ -37,30 +37,29 @@ func (s *session) logIn(ctx context.Context) error {
 }
 
 // request sends a request after the credentials. If the server refuses them, and there are new ones, it sends both again.
-func request[T any](ctx context.Context, s *session, send func(*zk.Conn) (T, error)) (T, error) {
-	var none T
+func (s *session) request(ctx context.Context, send func(*zk.Conn) error) error {
 	if err := s.logIn(ctx); err != nil {
-		return none, err
+		return err
 	}
 	used := s.b.login.Load().Auth
-	v, err := roundTrip(ctx, s, send)
+	err := s.roundTrip(ctx, send)
 	if !is(err, zk.ErrNoAuth) {
-		return v, err
+		return err
 	}
 	if s.b.refresh(); s.b.login.Load().Auth == used || s.logIn(ctx) != nil {
-		return none, err
+		return err
 	}
-	return roundTrip(ctx, s, send)
+	return s.roundTrip(ctx, send)
 }
 
 // roundTrip sends one request, and reports its answer to package retry. It outlasts ctx, since the client library takes no context.
-func roundTrip[T any](ctx context.Context, s *session, send func(*zk.Conn) (T, error)) (T, error) {
+func (s *session) roundTrip(ctx context.Context, send func(*zk.Conn) error) error {
 	r := retry.Sent(ctx, s.address())
-	v, err := send(s.conn)
+	err := send(s.conn)
 	if answered(err) {
 		r.Answered()
 	}
-	return v, err
+	return err
 }
 
 // awaitConnection waits until a server has accepted the session. If giveUp is not nil, a value from it ends the wait too.
@@ -92,43 +91,56 @@ func (s *session) awaitConnection(ctx context.Context, giveUp <-chan struct{}) e
 
 func (s *session) expiredError() error { return s.b.translate(zk.ErrSessionExpired, nil) }
 
-// call sends a request and waits for the answer until ctx ends. It waits for a connection itself, because the client
-// library would still send a request long after it was given up.
-func call[T any](ctx context.Context, s *session, send func(*zk.Conn) (T, error)) (T, error) {
-	type result struct {
-		value T
-		err   error
-	}
-	var none T
+// do sends a request and waits for the answer until ctx ends. It waits for a connection itself, because the client
+// library would still send a request long after it was given up. After an error, send may still be running.
+func (s *session) do(ctx context.Context, send func(*zk.Conn) error) error {
 	if err := s.awaitConnection(ctx, nil); err != nil {
-		return none, err
+		return err
 	}
-	done := make(chan result, 1)
+	done := make(chan error, 1)
 	returned := s.notePending()
 	go func() {
 		defer returned()
-		v, err := sendToAnyServer(ctx, s, send)
-		done <- result{v, err}
+		done <- s.sendToAnyServer(ctx, send)
 	}()
 	select {
-	case r := <-done:
-		if r.err == nil {
-			return r.value, r.err
+	case err := <-done:
+		if err == nil {
+			return nil
 		}
-		if s.hasEnded() && !answered(r.err) {
-			return none, s.expiredError()
+		if s.hasEnded() && !answered(err) {
+			return s.expiredError()
 		}
 		_, why := s.isUp()
-		return none, s.b.translate(r.err, why)
+		return s.b.translate(err, why)
 	case <-s.life.Done():
-		return none, s.expiredError()
+		return s.expiredError()
 	case <-ctx.Done():
 		up, why := s.isUp()
 		if up {
 			why = nil
 		}
-		return none, s.b.noAnswer(why, context.Cause(ctx))
+		return s.b.noAnswer(why, context.Cause(ctx))
 	}
+}
+
+// call is do for a request that returns a value.
+func call[T any](ctx context.Context, s *session, send func(*zk.Conn) (T, error)) (T, error) {
+	var value, none T
+	if err := s.do(ctx, func(c *zk.Conn) (err error) { value, err = send(c); return err }); err != nil {
+		return none, err
+	}
+	return value, nil
+}
+
+// fetch reads something about a node with a method of the client library. After an error, both results are zero.
+func fetch[T any](ctx context.Context, s *session, method func(*zk.Conn, string) (T, *zk.Stat, error), path string) (T, zk.Stat, error) {
+	var value, none T
+	var stat *zk.Stat
+	if err := s.do(ctx, func(c *zk.Conn) (err error) { value, stat, err = method(c, path); return err }); err != nil {
+		return none, zk.Stat{}, err
+	}
+	return value, *stat, nil
 }
 
 // notePending notes a request for awaitRequests, until the result is called.
@@ -158,12 +170,6 @@ func (s *session) awaitRequests() {
 	}
 }
 
-// do sends a request that returns nothing.
-func do(ctx context.Context, s *session, send func(*zk.Conn) error) error {
-	_, err := call(ctx, s, func(c *zk.Conn) (struct{}, error) { return struct{}{}, send(c) })
-	return err
-}
-
 // together sends independent requests at the same time, so that they need one round trip. Their order is undefined.
 // It returns the error of the first one that has failed.
 func together(requests ...func() error) error {
@@ -178,29 +184,16 @@ func together(requests ...func() error) error {
 
 // get returns the data of a node. A missing node has a zero Stat.
 func (s *session) get(ctx context.Context, path string) ([]byte, zk.Stat, error) {
-	type node struct {
-		data []byte
-		stat zk.Stat
-	}
-	n, err := call(ctx, s, func(c *zk.Conn) (node, error) {
-		data, stat, err := c.Get(path)
-		if err != nil {
-			return node{}, err
-		}
-		return node{data, *stat}, nil
-	})
+	data, stat, err := fetch(ctx, s, (*zk.Conn).Get, path)
 	if is(err, zk.ErrNoNode) {
 		err = nil
 	}
-	return n.data, n.stat, s.b.lacks(err, path, "read it")
+	return data, stat, s.b.lacks(err, path, "read it")
 }
 
 // children returns the nodes below a node, which may be missing.
 func (s *session) children(ctx context.Context, path string) ([]string, error) {
-	nodes, err := call(ctx, s, func(c *zk.Conn) ([]string, error) {
-		nodes, _, err := c.Children(path)
-		return nodes, err
-	})
+	nodes, _, err := fetch(ctx, s, (*zk.Conn).Children, path)
 	if is(err, zk.ErrNoNode) {
 		err = nil
 	}
