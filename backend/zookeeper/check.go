@@ -1,6 +1,7 @@
 package zookeeper
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -39,7 +40,7 @@ func (b *Backend) checkSession(ctx context.Context, ttl time.Duration) backend.C
 	if err != nil {
 		return backend.Problem(check, backend.Fail, "look at the servers' logs", "%v", err)
 	}
-	defer b.end(s)
+	defer b.leave(s, nil)
 	ctx, cancel := retry.WithTimeout(ctx, retry.LongTimeout)
 	defer cancel()
 	err = s.awaitConnection(ctx, nil)
@@ -116,11 +117,8 @@ func (b *Backend) Requests(ctx context.Context) (uint64, error) {
 	var sum uint64
 	for _, addr := range b.opts.Addrs {
 		text, err := b.serverState(ctx, addr, "Received: ", retry.LongTimeout)
-		if err != nil {
-			return 0, fmt.Errorf("%w: %s: srvr: %w", backend.ErrUnavailable, addr, err)
-		}
-		n, err := strconv.ParseUint(text, 10, 64)
-		if err != nil {
+		n, notANumber := strconv.ParseUint(text, 10, 64)
+		if err := cmp.Or(err, notANumber); err != nil {
 			return 0, fmt.Errorf("%w: %s: srvr: %w", backend.ErrUnavailable, addr, err)
 		}
 		sum += n

@@ -118,7 +118,7 @@ func (h *hold) Renew(ctx context.Context) (backend.Lease, error) {
 	if _, why := h.s.isUp(); isRejection(why) && errors.Is(err, context.DeadlineExceeded) {
 		err = h.b.noAnswer(why, zk.ErrNoServer) // package renew would not show the reason of a timeout
 	}
-	return backend.Lease{}, h.b.ended(storedEntry{}, err)
+	return backend.Lease{}, h.b.asLoss(err)
 }
 
 // awaitServer waits for a connection while the servers reject the session, so that a renewal succeeds just after an election.
@@ -132,15 +132,13 @@ func (h *hold) awaitServer(ctx context.Context) error {
 	return h.s.awaitConnection(ctx, nil)
 }
 
-// ended returns backend.ErrLost or backend.ErrRevoked if the result of reading the entry's node means that.
-func (b *Backend) ended(now storedEntry, err error) error {
+// asLoss returns backend.ErrLost if the error of a request for the entry's node means that, and otherwise err.
+func (b *Backend) asLoss(err error) error {
 	switch {
 	case expired(err):
 		return fmt.Errorf("%w on %s: the session has expired", backend.ErrLost, b.opts.address())
 	case is(err, zk.ErrNoNode):
 		return fmt.Errorf("%w on %s: somebody has deleted its node", backend.ErrLost, b.opts.address())
-	case err == nil && now.Revoked:
-		return backend.RevokedBy(now.RevokedBy)
 	}
 	return err
 }
@@ -148,8 +146,11 @@ func (b *Backend) ended(now storedEntry, err error) error {
 // awaitChange checks the lock, and then waits until its entry or the session may have changed.
 func (h *hold) awaitChange(ctx context.Context) error {
 	now, events, err := h.readAndWatch(ctx, h.entry.node)
-	if err := h.b.ended(now, err); err != nil {
-		return err
+	if err != nil {
+		return h.b.asLoss(err)
+	}
+	if now.Revoked {
+		return backend.RevokedBy(now.RevokedBy)
 	}
 	select {
 	case <-events:
@@ -186,7 +187,7 @@ func (h *hold) Detach(ctx context.Context, left time.Duration, ran *backend.Resu
 			return err
 		}
 		if err := h.reread(ctx); err != nil {
-			return h.b.ended(storedEntry{}, err)
+			return h.b.asLoss(err)
 		}
 	}
 }

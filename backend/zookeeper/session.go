@@ -150,14 +150,6 @@ func (s *session) listen(u *use, path string) {
 	u.paths[path] = true
 }
 
-// forgetChanges discards an earlier change, since the caller is about to look at everything.
-func (u *use) forgetChanges() {
-	select {
-	case <-u.changed:
-	default:
-	}
-}
-
 func (s *session) hasEnded() bool { return s.life.Err() != nil }
 
 // expire handles the end of the session on the server. The caller holds s.mu.

@@ -88,7 +88,8 @@ func (b *Backend) markHolder(s *session, u *use) {
 	s.moved.Store(false) // a move during the wait must not cost the holder its own
 }
 
-// leave ends a part that has no nodes left. The last one ends the session. A second call does nothing.
+// leave ends a part that has no nodes left. The last one ends the session. A second call does nothing. For a session that
+// isn't shared, u is nil.
 func (b *Backend) leave(s *session, u *use) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -104,8 +105,8 @@ func (b *Backend) leaveLocked(s *session, u *use) {
 		holds = holds || other.holds
 	}
 	s.holds.Store(holds)
-	if len(s.uses) == 0 && b.sessions[s] {
-		b.startClosing(s)
+	if len(s.uses) == 0 {
+		b.end(s)
 	}
 }
 

@@ -27,7 +27,7 @@ func (w *waiter) watch(ctx context.Context, entries []entry, d queue.Decision) e
 // That does not wake us at each renewal.
 func (w *waiter) watchEntry(ctx context.Context, e entry, changes bool) error {
 	w.s.listen(w.use, w.dir+"/"+e.node)
-	if events, ok := w.watches[e.node]; ok && !hasFired(events) {
+	if events, ok := w.watches[e.node]; ok && !tryReceive(events) {
 		return nil
 	}
 	delete(w.watches, e.node)
@@ -52,7 +52,8 @@ func (w *waiter) watchEntry(ctx context.Context, e entry, changes bool) error {
 	return nil
 }
 
-func hasFired(events <-chan zk.Event) bool {
+// tryReceive takes an event from the channel without waiting, and reports whether there was one.
+func tryReceive[T any](events <-chan T) bool {
 	select {
 	case <-events:
 		return true

@@ -68,7 +68,7 @@ func (w *waiter) try(ctx context.Context) (backend.Hold, error) {
 // tryOnce joins the queue unless our entry is there, and takes the lock if the queue allows it. If
 // somebody else changes the lock at the same time, the error is errChanged or one of the client library.
 func (w *waiter) tryOnce(ctx context.Context) (backend.Hold, error) {
-	w.use.forgetChanges()
+	tryReceive(w.use.changed) // an earlier change doesn't matter, since we are about to look at everything
 	now, own, err := w.find(ctx)
 	var started start
 	if err == nil && own < 0 {

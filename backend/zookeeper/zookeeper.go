@@ -80,19 +80,12 @@ func (b *Backend) Limits() backend.Limits {
 	}
 }
 
-// end closes a session in the background. The server then deletes its ephemeral nodes.
+// end closes a session in the background. The server then deletes its ephemeral nodes. The caller holds b.mu.
 func (b *Backend) end(s *session) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
 	if b.sessions[s] {
-		b.startClosing(s)
+		delete(b.sessions, s)
+		b.closing.Go(s.close)
 	}
-}
-
-// startClosing closes a session in the background. The caller holds b.mu.
-func (b *Backend) startClosing(s *session) {
-	delete(b.sessions, s)
-	b.closing.Go(s.close)
 }
 
 // Close closes all sessions. If a session holds a lock, Close only disconnects it, since closing it
@@ -106,7 +99,7 @@ func (b *Backend) Close() error {
 			delete(b.sessions, s)
 			b.closing.Go(s.abandon)
 		} else {
-			b.startClosing(s)
+			b.end(s)
 		}
 	}
 	b.mu.Unlock()
