@@ -32,20 +32,10 @@ type acquisition struct {
 
 // Acquire takes the lock, or waits in the queue for it.
 func (b *Backend) Acquire(ctx context.Context, req backend.Request) (backend.Hold, error) {
-	return b.calls.Acquire(ctx, req, b.acquire)
-}
-
-func (b *Backend) acquire(ctx context.Context, req backend.Request) (backend.Hold, error) {
-	if err := b.Limits().Check(req); err != nil {
-		return nil, err
-	}
-	k, err := b.keys(req.Name)
-	if err != nil {
-		return nil, err
-	}
+	k, _ := b.keys(req.Name) // Contend checks the name
 	a := &acquisition{b: b, req: req, keys: k, since: b.clock.Now()}
 	defer b.watches.Leave(&a.place)
-	return contend.Acquire(ctx, req, a)
+	return b.calls.Contend(ctx, req, b.Limits(), a)
 }
 
 // errChanged means that the lock has changed since it was read.

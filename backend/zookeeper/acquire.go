@@ -10,14 +10,7 @@ import (
 
 // Acquire takes the lock, and waits in its queue if it is busy.
 func (b *Backend) Acquire(ctx context.Context, req backend.Request) (backend.Hold, error) {
-	return b.calls.Acquire(ctx, req, b.acquire)
-}
-
-func (b *Backend) acquire(ctx context.Context, req backend.Request) (backend.Hold, error) {
-	if err := b.Limits().Check(req); err != nil {
-		return nil, err
-	}
-	return contend.Acquire(ctx, req, &acquisition{b: b, req: req})
+	return b.calls.Contend(ctx, req, b.Limits(), &acquisition{b: b, req: req})
 }
 
 // acquisition is one request for a lock. It implements contend.Driver.

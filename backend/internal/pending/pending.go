@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/backend/contend"
 )
 
 // closeLimit is how long Close waits for the calls to leave their queues. A call may be stuck in a system call, or may
@@ -39,6 +40,16 @@ func (c *Calls) Acquire(ctx context.Context, req backend.Request, acquire func(c
 		return nil, backend.ErrClosed
 	}
 	return hold, err
+}
+
+// Contend is Acquire for a service with a driver. It refuses a request that is invalid or beyond the limits.
+func (c *Calls) Contend(ctx context.Context, req backend.Request, limits backend.Limits, d contend.Driver) (backend.Hold, error) {
+	return c.Acquire(ctx, req, func(ctx context.Context, req backend.Request) (backend.Hold, error) {
+		if err := limits.Check(req); err != nil {
+			return nil, err
+		}
+		return contend.Acquire(ctx, req, d)
+	})
 }
 
 func (c *Calls) add(this *call) bool {
