@@ -143,7 +143,7 @@ func (a *acquisition) decide(ctx context.Context, s *state) error {
 	if len(a.ahead.keys) == 1 {
 		a.ahead.span = one(a.ahead.keys[0])
 	}
-	holders := a.b.status(ctx, s).Holders
+	holders := a.b.status(ctx, s, backend.Detached).Holders // the other leases are renewed regularly
 	a.remember(s.entries[:own], holders)
 	return &backend.BusyError{Holders: holders, Ahead: d.Ahead}
 }

@@ -11,12 +11,8 @@ import (
 
 // Forget deletes the last run and the period of a free lock.
 func (b *Backend) Forget(ctx context.Context, name string) error {
-	k, err := b.keys(name)
-	if err != nil {
-		return err
-	}
 	for {
-		s, err := b.read(ctx, k)
+		s, err := b.load(ctx, name)
 		if err == nil {
 			_, _, err = decodePeriod(s.period, 0)
 		}
@@ -26,7 +22,7 @@ func (b *Backend) Forget(ctx context.Context, name string) error {
 		case len(s.entries) > 0:
 			return fmt.Errorf("%w: the lock %s is in use", backend.ErrInvalid, name)
 		}
-		r, err := b.txn(ctx, txn{Compare: []object{created(below(k.queue), "LESS", s.revision+1)}, Success: []object{remove(below(k.runs))}})
+		r, err := b.txn(ctx, txn{Compare: []object{created(below(s.keys.queue), "LESS", s.revision+1)}, Success: []object{remove(below(s.keys.runs))}})
 		if r.ok || err != nil {
 			return err
 		}

@@ -47,7 +47,7 @@ func (b *Backend) inspect(ctx context.Context, names []string) (list []backend.S
 		s := newState(k, result{pairs: slices.Concat(r.parts[2*i], r.parts[2*i+1])})
 		st := backend.Status{Name: k.name, Err: s.newer}
 		if s.newer == nil {
-			st = b.statusWithLeases(ctx, s, backend.Detached, backend.Run)
+			st = b.status(ctx, s, backend.Detached, backend.Run)
 		}
 		if period, _, err := decodePeriod(s.period, b.clock.Now()); err != nil {
 			st.Problems = append(st.Problems, err.Error())
@@ -68,13 +68,8 @@ func (b *Backend) load(ctx context.Context, name string) (*state, error) {
 	return b.read(ctx, k)
 }
 
-// status returns the state of a lock for people. It asks for the rest of leases that nobody renews regularly.
-func (b *Backend) status(ctx context.Context, s *state) backend.Status {
-	return b.statusWithLeases(ctx, s, backend.Detached)
-}
-
-// statusWithLeases returns the state of a lock, and asks for the rest of the leases of these kinds of holders.
-func (b *Backend) statusWithLeases(ctx context.Context, s *state, kinds ...backend.OwnerKind) backend.Status {
+// status returns the state of a lock, and asks for the rest of the leases of these kinds of holders.
+func (b *Backend) status(ctx context.Context, s *state, kinds ...backend.OwnerKind) backend.Status {
 	st := s.status(b.clock.Now())
 	for i, e := range s.holders() {
 		if !slices.Contains(kinds, e.Owner.Kind) {

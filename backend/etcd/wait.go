@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/internal/boottime"
 	"github.com/dlock/dlock/internal/retry"
 )
@@ -18,7 +17,7 @@ const longestWatch = time.Minute
 func (a *acquisition) Wait(ctx context.Context) error {
 	for a.created != 0 {
 		if left := a.lease.sent.Add(a.lease.ttl / 3).Sub(boottime.Now()); left > 0 && len(a.ahead.keys) == 0 { // they have vanished
-			return contend.Sleep(ctx, min(left, a.memory.Left()))
+			return retry.Sleep(ctx, min(left, a.memory.Left()))
 		} else if left > 0 {
 			watch := func(d time.Duration) (bool, error) { return a.b.await(ctx, *a.ahead, d) }
 			if changed, err := a.b.watches.Await(ctx, &a.place, a.req.Name, uint64(a.created), min(left, longestWatch), watch); changed || err != nil {
