@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/contend"
@@ -133,7 +134,7 @@ func (a *acquisition) join(ctx context.Context) (*view, error) {
 // takeTurn takes the lock if it is this request's turn. Otherwise it returns a BusyError.
 func (a *acquisition) takeTurn(ctx context.Context, v *view) (*hold, error) {
 	own, entries := v.entry(a.id()), v.modes()
-	index := v.index(own)
+	index := slices.Index(v.entries, own)
 	if own == nil {
 		index, entries = len(entries), append(entries, queue.Entry{Mode: a.req.Mode})
 	}

@@ -15,14 +15,7 @@ import (
 
 // Attach returns the lock that dlock acquire took with this token.
 func (b *Backend) Attach(ctx context.Context, name, token string, ttl time.Duration) (backend.Hold, error) {
-	k, err := b.keys(name)
-	if err != nil {
-		return nil, err
-	}
-	v, err := b.read(ctx, k, "")
-	if err == nil {
-		err = v.refuseForeign()
-	}
+	v, err := b.load(ctx, name)
 	if err != nil {
 		return nil, err
 	}
@@ -64,9 +57,7 @@ var _ backend.Detacher = (*hold)(nil)
 // Detach moves the lock to a session that nobody renews, and remembers how its command ended. Consul ends a session after
 // twice its TTL, so the TTL is half of left.
 func (h *hold) Detach(ctx context.Context, left time.Duration, ran *backend.Result) error {
-	if h.watcher != nil {
-		h.watcher.stop()
-	}
+	h.unwatch()
 	return contend.Release(ctx, func(ctx context.Context) error {
 		for {
 			if err := h.detach(ctx, left, ran); !errors.Is(err, errChanged) {

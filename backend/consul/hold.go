@@ -26,7 +26,8 @@ type hold struct {
 	stepStop time.Duration // the timeToStop of the step that runs under a detached lock, or 0 without one
 	grant    backend.Grant
 	older    []queue.StoredRun // runs that the result of this one replaces
-	watcher  *watcher          // nil for a detached lock
+	lost     chan error        // nil for a detached lock
+	unwatch  context.CancelFunc
 }
 
 // newHold returns the lock that e holds according to v.
@@ -34,7 +35,8 @@ func (b *Backend) newHold(v *view, e *entry) *hold {
 	runs := v.endedRuns()
 	return &hold{
 		b: b, keys: v.keys, id: e.id, session: e.session, info: e.info, ttl: e.TTL, detached: e.Until != 0, older: runs,
-		grant: backend.Grant{Token: e.Token, Fence: e.fence(), Last: queue.LastRun(runs).Status(b.clock.Now())},
+		unwatch: func() {},
+		grant:   backend.Grant{Token: e.Token, Fence: e.fence(), Last: queue.LastRun(runs).Status(b.clock.Now())},
 	}
 }
 
@@ -99,9 +101,7 @@ func (h *hold) confirm(ctx context.Context) (*view, *entry, error) {
 
 // Release releases the lock, and remembers how its command ended.
 func (h *hold) Release(ctx context.Context, ran *backend.Result) error {
-	if h.watcher != nil {
-		h.watcher.stop()
-	}
+	h.unwatch()
 	return contend.Release(ctx, func(ctx context.Context) error { return h.release(ctx, ran) })
 }
 
@@ -144,9 +144,7 @@ func (h *hold) remember(id string, ran *backend.Result) (ops []*api.KVTxnOp) {
 		return nil
 	}
 	if ran != nil {
-		run := h.info.run()
-		run.Result = ran
-		ops = append(removeRuns(h.keys, h.older), put(h.keys.run(id), run.After(queue.LastRun(h.older))))
+		ops = append(removeRuns(h.keys, h.older), put(h.keys.run(id), h.info.run(ran).After(queue.LastRun(h.older))))
 	}
 	if ran == nil || id != h.id {
 		ops = append(ops, remove(h.keys.run(h.id)))

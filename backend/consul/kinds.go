@@ -81,14 +81,11 @@ func (v *view) checkLock() *api.KVTxnOp {
 
 // checkFree returns operations that fail unless the lock is free.
 func (v *view) checkFree(s *session) ([]*api.KVTxnOp, error) {
-	if v.lock == nil {
-		return []*api.KVTxnOp{checkMissing(v.keys.lock())}, nil
-	}
 	crashed, live := v.slots()
-	if v.lock.Session != "" || live > 0 {
+	if (v.lock != nil && v.lock.Session != "") || live > 0 {
 		return nil, errTaken
 	}
-	return append(v.checkDelays(s, crashed), checkUnchanged(v.lock)), nil
+	return append(v.checkDelays(s, crashed), v.checkLock()), nil
 }
 
 // shared holders form a group. The group has a session that locks the lock's key, so that other

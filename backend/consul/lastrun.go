@@ -7,6 +7,7 @@ import (
 
 	"github.com/hashicorp/consul/api"
 
+	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/queue"
 	"github.com/dlock/dlock/backend/record"
 )
@@ -28,9 +29,9 @@ func (v *view) setRuns(pairs []*api.KVPair, except string) {
 	}
 }
 
-// run returns the run of a new holder.
-func (in info) run() record.Run {
-	return record.Run{Host: in.Owner.Host, Start: in.Since, Tracked: true}
+// run returns the run of a holder. Without a result, it has not ended.
+func (in info) run(ran *backend.Result) record.Run {
+	return record.Run{Host: in.Owner.Host, Start: in.Since, Result: ran, Tracked: true}
 }
 
 // endedRuns returns the runs whose holders no longer have the lock, oldest first.

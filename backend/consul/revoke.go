@@ -12,15 +12,8 @@ import (
 // Revoke takes the lock away from the holder whose token starts with prefix. It marks the entry of
 // a dlock run, which then stops its command, unless immediately is set.
 func (b *Backend) Revoke(ctx context.Context, name, prefix string, immediately bool) (backend.Holder, error) {
-	k, err := b.keys(name)
-	if err != nil {
-		return backend.Holder{}, err
-	}
 	for {
-		v, err := b.read(ctx, k, "")
-		if err == nil {
-			err = v.refuseForeign()
-		}
+		v, err := b.load(ctx, name)
 		if err != nil {
 			return backend.Holder{}, err
 		}

@@ -95,10 +95,7 @@ func leastTTL(err error) time.Duration {
 	}
 	_, bounds, _ := strings.Cut(status.Body, "must be between [")
 	least, _, _ := strings.Cut(bounds, "=")
-	d, err := time.ParseDuration(least)
-	if err != nil {
-		return 0
-	}
+	d, _ := time.ParseDuration(least) // 0 for any other error
 	return d
 }
 

@@ -49,7 +49,7 @@ func (a *acquisition) take(ctx context.Context, c change, in info) (result, erro
 	id := a.id()
 	c.ops = append(c.ops, lock(a.keys.entry(id), a.session.id, in), readTree(a.keys.run("")))
 	if a.req.Owner.Kind == backend.Run {
-		c.ops = append(c.ops, put(a.keys.run(id), in.run()))
+		c.ops = append(c.ops, put(a.keys.run(id), in.run(nil)))
 	}
 	r, err := a.b.apply(ctx, c)
 	if r.ok || err != nil && !backend.Unchanged(err) {
@@ -94,7 +94,7 @@ func (a *acquisition) hold(ctx context.Context, v *view, e *entry) (*hold, error
 		_, _ = a.b.txn(ctx, checkExists(a.keys.run(r.ID)), put(a.keys.run(r.ID), r.Run))
 	}
 	if !h.detached {
-		h.watcher = h.watch()
+		h.watch()
 	}
 	return h, nil
 }

@@ -43,6 +43,19 @@ type entry struct {
 	pair    *api.KVPair
 }
 
+// load reads the lock with this name, and refuses one that dlock must not change.
+func (b *Backend) load(ctx context.Context, name string) (*view, error) {
+	k, err := b.keys(name)
+	if err != nil {
+		return nil, err
+	}
+	v, err := b.read(ctx, k, "")
+	if err != nil {
+		return nil, err
+	}
+	return v, v.refuseForeign()
+}
+
 // read reads a lock. With an id, it reads only that entry of the queue. The error is ErrDenied if the lock is hidden.
 func (b *Backend) read(ctx context.Context, k keys, id string) (*view, error) {
 	v, err := b.readUnchecked(ctx, k, id)
@@ -181,6 +194,3 @@ func (e *entry) fence() uint64 {
 	}
 	return e.pair.ModifyIndex
 }
-
-// index returns the index of e in the queue, or -1.
-func (v *view) index(e *entry) int { return slices.Index(v.entries, e) }

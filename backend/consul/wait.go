@@ -9,7 +9,6 @@ import (
 	"github.com/hashicorp/consul/api"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/backend/queue"
 	"github.com/dlock/dlock/internal/boottime"
 	"github.com/dlock/dlock/internal/retry"
@@ -100,7 +99,7 @@ func (a *acquisition) wait(ctx context.Context) error {
 			continue
 		}
 		if len(a.obstacle.keys) == 0 {
-			return contend.Sleep(ctx, max(delayPoll, min(a.memory.Left(), renewal.Sub(boottime.Now()))))
+			return retry.Sleep(ctx, max(delayPoll, min(a.memory.Left(), renewal.Sub(boottime.Now()))))
 		}
 		d := min(longestQuery, renewal.Sub(boottime.Now()))
 		gone, err := a.b.watches.Await(ctx, &a.place, a.req.Name, a.created, d, func(d time.Duration) (bool, error) {

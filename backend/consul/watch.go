@@ -13,26 +13,15 @@ import (
 // watchedLeast is the shortest blocking query of a holder.
 const watchedLeast = 10 * time.Second
 
-// watcher reports the loss of a lock.
-type watcher struct {
-	lost chan error
-	stop context.CancelFunc
-}
-
 // Lost returns a channel that delivers an error when the lock is lost or revoked.
-func (h *hold) Lost() <-chan error {
-	if h.watcher == nil {
-		return nil
-	}
-	return h.watcher.lost
-}
+func (h *hold) Lost() <-chan error { return h.lost }
 
 // watch starts to watch the lock.
-func (h *hold) watch() *watcher {
+func (h *hold) watch() {
 	ctx, stop := context.WithCancel(forWatcher(context.Background()))
-	w := &watcher{make(chan error, 2), stop}
+	h.lost, h.unwatch = make(chan error, 2), stop
 	d := max(h.info.TTL, watchedLeast)
-	go contend.ReportLoss(ctx, w.lost, h.b.watches.Holder(func(ctx context.Context) error {
+	go contend.ReportLoss(ctx, h.lost, h.b.watches.Holder(func(ctx context.Context) error {
 		v, e, err := h.check(ctx)
 		if err != nil {
 			return err
@@ -48,7 +37,7 @@ func (h *hold) watch() *watcher {
 	if h.info.Mode.Kind == backend.Shared {
 		// When the session of the group ends, all members lose the lock. Its key would change with
 		// each member that comes or goes.
-		go contend.ReportLoss(ctx, w.lost, h.b.watches.Holder(func(ctx context.Context) error {
+		go contend.ReportLoss(ctx, h.lost, h.b.watches.Holder(func(ctx context.Context) error {
 			v, _, err := h.check(ctx)
 			if err != nil {
 				return err
@@ -56,5 +45,4 @@ func (h *hold) watch() *watcher {
 			return h.b.awaitSessionEnd(ctx, v.lock.Session, d)
 		}))
 	}
-	return w
 }
