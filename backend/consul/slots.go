@@ -71,7 +71,8 @@ func lockSlot(k keys, session string) *api.KVTxnOp {
 
 // slotSessions returns a copy of the semaphore's holders.
 func (v *view) slotSessions() map[string]bool {
-	m := maps.Clone(v.semaphore.Holders)
+	m := map[string]bool{} // the stored list may be null
+	maps.Copy(m, v.semaphore.Holders)
 	maps.DeleteFunc(m, func(_ string, holds bool) bool { return !holds })
 	return m
 }
