@@ -106,6 +106,37 @@ func TestSlowExtensionShortensNoLease(t *testing.T) {
 	}
 }
 
+// After a request without an answer, a detached lock moves to a new lease. A late copy of the take ties its key to the old
+// lease again, just before that is revoked. The waiter must notice that it has no lock.
+func TestLateCopyOfATake(t *testing.T) {
+	t.Parallel()
+	server := etcdtest.Start(t)
+	var take atomic.Pointer[string]
+	var copied atomic.Bool
+	far := open(t, "etcd://"+proxy(t, server, func(path, body string) string {
+		switch {
+		case strings.Contains(body, "request_put") && !extends(path, body):
+			if take.Swap(&body) == nil {
+				return "{" // half an answer
+			}
+		case path == "lease/revoke" && !copied.Load():
+			server.Post("kv/txn", json.RawMessage(*take.Load()))
+			copied.Store(true)
+		}
+		return ""
+	})+"/x")
+	h := backendtest.MustAcquire(t, open(t, server.URL()+"/x"), request("j"))
+	backendtest.Wait(t, far, backendtest.Detached(request("j"), 30*time.Second))
+	var before []entry
+	backendtest.Eventually(t, "the waiter is in the queue", func() bool { before = queue(t, server, "j"); return len(before) == 2 })
+	backendtest.MustRelease(t, h)
+	backendtest.Eventually(t, "the late copy", copied.Load)
+	backendtest.Eventually(t, "the waiter has joined again", func() bool {
+		now := queue(t, server, "j")
+		return len(now) == 1 && !bytes.Equal(now[0].Key, before[1].Key)
+	})
+}
+
 // TestGivenUpDetached checks that dlock acquire leaves no lock behind when it gives up after it has extended the lock.
 func TestGivenUpDetached(t *testing.T) {
 	t.Parallel()
