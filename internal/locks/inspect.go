@@ -3,6 +3,7 @@ package locks
 import (
 	"cmp"
 	"context"
+	"time"
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/internal/held"
@@ -13,15 +14,19 @@ import (
 
 // Inspect is Backend.Inspect, but outlasts a brief outage.
 func (s *Service) Inspect(ctx context.Context, names ...string) ([]backend.Status, error) {
-	return s.inspectWith(ctx, s.forReading(patience.Reading, names...), names)
+	return s.inspectWith(ctx, patience.Reading, names)
 }
 
 // InspectPatiently is Inspect, but outlasts the same outage as the jobs.
 func (s *Service) InspectPatiently(ctx context.Context, names ...string) ([]backend.Status, error) {
-	return s.inspectWith(ctx, s.forReading(patience.Finishing(s.Limits().Outage), names...), names)
+	return s.inspectWith(ctx, patience.Finishing(s.Limits().Outage), names)
 }
 
-func (s *Service) inspectWith(ctx context.Context, p retry.Policy, names []string) ([]backend.Status, error) {
+func (s *Service) inspectWith(ctx context.Context, outage time.Duration, names []string) ([]backend.Status, error) {
+	p := s.outlasting(outage)
+	if len(names) != 1 {
+		p = p.ForList()
+	}
 	return fetch(ctx, s, p, func(ctx context.Context) ([]backend.Status, error) { return s.InspectOnce(ctx, names...) })
 }
 

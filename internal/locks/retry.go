@@ -3,7 +3,6 @@ package locks
 import (
 	"context"
 	"errors"
-	"sync/atomic"
 	"time"
 
 	"github.com/dlock/dlock/backend"
@@ -21,50 +20,34 @@ func (s *Service) outlasting(outage time.Duration) retry.Policy {
 // forToken returns the policy of a request with a token. Giving up would block or lose a lock.
 func (s *Service) forToken() retry.Policy { return s.outlasting(patience.Finishing(s.Limits().Outage)) }
 
-// forReading returns the policy for reading these locks, or all.
-func (s *Service) forReading(outage time.Duration, names ...string) retry.Policy {
-	if len(names) != 1 {
-		return s.outlasting(outage).ForList()
-	}
-	return s.outlasting(outage)
-}
-
-// query sends a request until it succeeds or the policy gives up. It ends in time even if the request doesn't.
-func (s *Service) query(ctx context.Context, p retry.Policy, request func(context.Context) error) error {
+// fetch sends a request until it succeeds or the policy gives up. It ends in time even if the request doesn't.
+func fetch[T any](ctx context.Context, s *Service, p retry.Policy, request func(context.Context) (T, error)) (result T, err error) {
 	ctx, cancel := retry.WithBudget(ctx, p.QueryBudget())
 	defer cancel()
 	const worthALine = 2 * time.Second
 	began, told := time.Now(), s.OnRetry == nil
 	var failure error
 	p.OnFailure = func(err error) { failure = err }
-	return retry.Do(ctx, p, func(ctx context.Context) error {
+	err = retry.Do(ctx, p, func(ctx context.Context) error {
 		if failure != nil && !told && time.Since(began) >= worthALine {
 			told = true
 			s.OnRetry(failure)
 		}
-		err := await(ctx, held.AbandonAfter, request)
-		if errors.Is(err, context.DeadlineExceeded) && ctx.Err() != nil && !errors.Is(err, backend.ErrUnavailable) {
+		value, err := held.Await(ctx, held.AbandonAfter, func() (T, error) { return request(ctx) })
+		if err == nil {
+			result = value
+		} else if errors.Is(err, context.DeadlineExceeded) && ctx.Err() != nil && !errors.Is(err, backend.ErrUnavailable) {
 			return &backend.ServiceError{Msg: err.Error(), Kind: backend.ErrNoAnswer, Err: err}
 		}
 		return err
 	})
+	return result, err
 }
 
-// fetch is query for a request with a result. An attempt that was abandoned cannot change that result.
-func fetch[T any](ctx context.Context, s *Service, p retry.Policy, request func(context.Context) (T, error)) (T, error) {
-	var last atomic.Pointer[T]
-	err := s.query(ctx, p, func(ctx context.Context) error {
-		value, err := request(ctx)
-		if err == nil {
-			last.Store(&value)
-		}
-		return err
-	})
-	if err != nil {
-		var none T
-		return none, err
-	}
-	return *last.Load(), nil
+// query is fetch for a request without a result.
+func (s *Service) query(ctx context.Context, p retry.Policy, request func(context.Context) error) error {
+	_, err := fetch(ctx, s, p, func(ctx context.Context) (struct{}, error) { return struct{}{}, request(ctx) })
+	return err
 }
 
 // await calls request, and abandons it a delay after the end of ctx.
