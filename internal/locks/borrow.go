@@ -75,17 +75,11 @@ func (a *Acquisition) share(ctx context.Context, h backend.Holder, seen *backend
 	if !step.Idle {
 		ctx = stepgrace.With(ctx, grace)
 	}
-	borrow := func() (backend.Hold, error) { return a.attach(ctx, h.Token, step.TTL) }
+	borrow := func() (backend.Hold, error) { return a.service.attach(ctx, a.looking(), a.name(), h.Token, step.TTL) }
 	if steps, ok := a.service.stepsOf(a.name(), h); ok {
 		return beginStep(ctx, steps.New(cmp.Or(step.ID, StepID(os.Getpid())), grace), seen, step, borrow)
 	}
 	return borrow()
-}
-
-func (a *Acquisition) attach(ctx context.Context, token string, ttl time.Duration) (backend.Hold, error) {
-	return fetch(ctx, a.service, a.looking(), func(ctx context.Context) (backend.Hold, error) {
-		return attach(ctx, a.service.b, a.name(), token, ttl)
-	})
 }
 
 // joinScript makes the keeper of dlock acquire --pid keep its lock for this process too.
@@ -140,16 +134,16 @@ type borrowedHold struct {
 }
 
 // attach renews the lock at once, since only a renewal proves how long its lease lasts.
-func attach(ctx context.Context, b backend.Backend, name, token string, ttl time.Duration) (backend.Hold, error) {
-	hold, err := b.Attach(ctx, name, token, ttl)
-	if err != nil {
-		return nil, err
-	}
-	h := &borrowedHold{hold, hold.Grant()}
-	if h.grant.Lease, err = h.Renew(ctx); err != nil {
-		return nil, err
-	}
-	return h, nil
+func (s *Service) attach(ctx context.Context, p retry.Policy, name, token string, ttl time.Duration) (backend.Hold, error) {
+	return fetch(ctx, s, p, func(ctx context.Context) (backend.Hold, error) {
+		hold, err := s.b.Attach(ctx, name, token, ttl)
+		if err != nil {
+			return nil, err
+		}
+		h := &borrowedHold{hold, hold.Grant()}
+		h.grant.Lease, err = h.Renew(ctx)
+		return h, err
+	})
 }
 
 // Grant returns the token of dlock acquire, and the lease of the first renewal.

@@ -2,10 +2,8 @@ package locks
 
 import (
 	"context"
-	"errors"
 	"sync"
 
-	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/internal/patience"
 	"github.com/dlock/dlock/internal/retry"
 )
@@ -49,8 +47,5 @@ func (s *Service) free(ctx context.Context, l Taken, p retry.Policy) error {
 		_, err := s.b.Revoke(ctx, l.Name, l.Token, true)
 		return err
 	})
-	if errors.Is(err, backend.ErrLost) { // it has expired, or dlock or an earlier try has released it
-		return nil
-	}
-	return err
+	return unlessLost(err) // it has expired, or dlock or an earlier try has released it
 }

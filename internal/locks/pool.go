@@ -109,7 +109,7 @@ func (a *Acquisition) blocksOneOf(ctx context.Context, holders []backend.Holder)
 	}
 	for _, st := range a.statesOf(ctx, names) { // after an error, the next round looks again
 		for _, w := range st.Waiters {
-			if slices.ContainsFunc(holders, func(h backend.Holder) bool { return sameRun(h.Owner, w.Owner) }) {
+			if slices.ContainsFunc(holders, func(h backend.Holder) bool { return owner.SameRun(h.Owner, w.Owner) }) {
 				return true
 			}
 		}
@@ -199,8 +199,6 @@ func ofMember(name string, holders []backend.Holder) []backend.Holder {
 	return holders
 }
 
-func sameRun(a, b backend.Owner) bool { return a.Host == b.Host && owner.SameProcess(a, b) }
-
 // nameMembers sets Holder.Member for the slots of pools. A slot is taken before its member is known, so only the member's
 // lock shows its holder. complete says that list has all locks. Otherwise they are read, but only if list has a pool.
 func (s *Service) nameMembers(ctx context.Context, list []backend.Status, complete bool) {
@@ -224,7 +222,7 @@ func (s *Service) nameMembers(ctx context.Context, list []backend.Status, comple
 		}
 		member := st.Holders[0].Owner
 		for _, slot := range slots {
-			if slot.Owner.Pool == member.Pool && sameRun(slot.Owner, member) {
+			if slot.Owner.Pool == member.Pool && owner.SameRun(slot.Owner, member) {
 				slot.Member = st.Name
 			}
 		}

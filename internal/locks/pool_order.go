@@ -9,6 +9,7 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/internal/locks/acquire"
+	"github.com/dlock/dlock/internal/locks/owner"
 )
 
 // While dlock acquire holds a member, more runs have a slot than can have a member. The fencing tokens of their slots give their
@@ -39,7 +40,7 @@ func (a *Acquisition) viewPool(ctx context.Context, fence uint64) (v poolView) {
 	slices.SortFunc(slots.Holders, func(x, y backend.Holder) int { return cmp.Compare(x.Fence, y.Fence) })
 	for _, h := range slots.Holders {
 		needsMember := h.Owner.Pool == a.name() && h.Owner.Kind == backend.Run
-		hasMember := slices.ContainsFunc(v.holders, func(m backend.Holder) bool { return sameRun(m.Owner, h.Owner) })
+		hasMember := slices.ContainsFunc(v.holders, func(m backend.Holder) bool { return owner.SameRun(m.Owner, h.Owner) })
 		if !needsMember || hasMember {
 			continue
 		}

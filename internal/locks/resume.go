@@ -58,7 +58,7 @@ func (a *Acquisition) resume(ctx context.Context) ([]Lock, error) {
 	if tooLate || !req.Detached {
 		return nil, nil
 	}
-	hold, err := a.attach(ctx, token, req.TTL) // also if st lacks the token, since this user may not see the holders
+	hold, err := a.service.attach(ctx, a.looking(), req.Name, token, req.TTL) // also if st lacks the token, since this user may not see the holders
 	if err != nil {
 		return nil, unlessLost(err)
 	}

@@ -33,10 +33,8 @@ func (s *Service) Revoke(ctx context.Context, name string, r Revocation) (backen
 		return s.revoke(context.WithoutCancel(ctx), name, r, h)
 	}
 	return h, s.afterSteps(ctx, st, h, ending{say: r.Steps, free: func(ctx context.Context) error {
-		if _, err := s.revoke(ctx, name, r, h); !errors.Is(err, backend.ErrLost) { // its script may have released it
-			return err
-		}
-		return nil
+		_, err := s.revoke(ctx, name, r, h)
+		return unlessLost(err) // its script may have released it
 	}})
 }
 

@@ -13,7 +13,7 @@ import (
 	"github.com/dlock/dlock/internal/retry"
 )
 
-// ErrInStep means that a step retry.Policy to release the lock under which it runs.
+// ErrInStep means that a step tries to release the lock under which it runs.
 var ErrInStep = errors.New("still in use by the dlock run --token that has started this process")
 
 // Renew extends the lock of dlock acquire with this token. A positive ttl replaces its TTL. The errors are those of
@@ -22,13 +22,11 @@ func (s *Service) Renew(ctx context.Context, name, token string, ttl time.Durati
 	if _, err := s.statusFor(ctx, s.forToken(), name, token); err != nil {
 		return backend.Grant{}, err
 	}
-	return fetch(ctx, s, s.forToken(), func(ctx context.Context) (backend.Grant, error) {
-		hold, err := attach(ctx, s.b, name, token, ttl)
-		if err != nil {
-			return backend.Grant{}, err
-		}
-		return hold.Grant(), nil
-	})
+	hold, err := s.attach(ctx, s.forToken(), name, token, ttl)
+	if err != nil {
+		return backend.Grant{}, err
+	}
+	return hold.Grant(), nil
 }
 
 // statusFor returns the state of a lock, or ErrLost for the token of a run that has left its lock to --min-hold. A user

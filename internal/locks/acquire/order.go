@@ -10,6 +10,7 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/contend"
+	"github.com/dlock/dlock/internal/locks/owner"
 	"github.com/dlock/dlock/internal/locks/schedule"
 	"github.com/dlock/dlock/internal/patience"
 	"github.com/dlock/dlock/internal/retry"
@@ -198,7 +199,7 @@ func mustLeave(err error) bool {
 // mustStop reports whether this run replaces a holder, unless the record says that this run is outdated.
 func (o *order) mustStop(h backend.Holder, v view) bool {
 	switch found := o.found.Load(); {
-	case !o.req.Owner.Replaces || isSame(h.Owner, o.req.Owner):
+	case !o.req.Owner.Replaces || owner.SameRun(h.Owner, o.req.Owner):
 		return false
 	case found != nil && slices.ContainsFunc(*found, func(f backend.Holder) bool { return f.Token == h.Token }):
 		return true
@@ -231,7 +232,7 @@ func (o *order) confirm(ctx context.Context, first *firstWait) (err error) {
 	if o.turn.Overtook() {
 		return ErrStartOver // with a token that the older run cannot have revoked
 	}
-	if slices.ContainsFunc(v.holders, func(h backend.Holder) bool { return h.Revoked && isSame(h.Owner, o.req.Owner) }) {
+	if slices.ContainsFunc(v.holders, func(h backend.Holder) bool { return h.Revoked && owner.SameRun(h.Owner, o.req.Owner) }) {
 		return fmt.Errorf("%w before the command started", backend.ErrRevoked)
 	}
 	return nil

@@ -23,7 +23,7 @@ const showTime = 3 * lookPause
 // byQueue reports whether the record cannot compare this run with another one.
 func (o *order) byQueue(other backend.Owner) bool {
 	byRecord := (other.Ordered && o.turn.Taken()) || (other.Sequence != "" && o.turn.Number != "")
-	return other.Replaces && !byRecord && !isSame(other, o.req.Owner)
+	return other.Replaces && !byRecord && !owner.SameRun(other, o.req.Owner)
 }
 
 // newerInQueue returns a *ReplacedError if such a run has come after this waiter.
@@ -47,7 +47,7 @@ func (o *order) newerInQueue(v view, token string) error {
 
 // isRival reports whether w is such a run, and is not known to be older, dead or suspended.
 func (o *order) isRival(w backend.Waiter) bool {
-	if older := o.older.Load(); older != nil && slices.ContainsFunc(*older, func(ahead backend.Waiter) bool { return isSame(ahead.Owner, w.Owner) }) {
+	if older := o.older.Load(); older != nil && slices.ContainsFunc(*older, func(ahead backend.Waiter) bool { return owner.SameRun(ahead.Owner, w.Owner) }) {
 		return false
 	}
 	state := stateOf(w)

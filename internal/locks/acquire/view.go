@@ -52,11 +52,9 @@ func newLooker(b backend.Backend, req backend.Request) looker {
 }
 
 func viewOf(s backend.Status, req backend.Request) view {
-	self := slices.IndexFunc(s.Waiters, func(w backend.Waiter) bool { return isSame(w.Owner, req.Owner) })
+	self := slices.IndexFunc(s.Waiters, func(w backend.Waiter) bool { return owner.SameRun(w.Owner, req.Owner) })
 	return view{s.Holders, s.Waiters, s.Period, self}
 }
-
-func isSame(a, b backend.Owner) bool { return a.Host == b.Host && owner.SameProcess(a, b) }
 
 // briefly returns a view for a message, also after the end of a wait.
 func (look looker) briefly() (view, error) {

@@ -79,6 +79,9 @@ func SameProcess(a, b backend.Owner) bool {
 	return a.BootID == b.BootID && a.PIDNS == b.PIDNS && a.PID == b.PID && sameStart(a.Start, b.Start)
 }
 
+// SameRun is SameProcess for owners that may be on different hosts.
+func SameRun(a, b backend.Owner) bool { return a.Host == b.Host && SameProcess(a, b) }
+
 // sameStart reports whether two starts may be those of one process. On macOS, releases up to 0.4.0 store none.
 func sameStart(a, b uint64) bool { return a == b || a == 0 || b == 0 }
 
