@@ -1,7 +1,6 @@
 package acquire
 
 import (
-	"cmp"
 	"context"
 	"sync"
 	"time"
@@ -79,16 +78,16 @@ type outage struct {
 	mu    sync.Mutex
 	timer *time.Timer // runs while the service does not work; nil otherwise
 	last  error       // nil if the service has not answered at all
-	asked time.Time   // of the first request, until the service has worked
+	since time.Time   // of the first request that has not worked; zero while the service works
 }
 
 // watchSilence returns the context for the first request. Unlike a slow answer, no answer at all is reported.
 func (o *outage) watchSilence(ctx context.Context) (_ context.Context, stop func()) {
-	o.asked = time.Now()
+	o.since = time.Now()
 	return retry.AfterSilence(ctx, outageDelay, func() {
 		o.mu.Lock()
 		defer o.mu.Unlock()
-		if !o.asked.IsZero() {
+		if !o.since.IsZero() {
 			o.begin()
 		}
 	})
@@ -99,14 +98,16 @@ func (o *outage) failed(err error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.last = err
+	if o.since.IsZero() {
+		o.since = time.Now()
+	}
 	o.begin()
 }
 
 // begin schedules the report. The caller holds o.mu.
 func (o *outage) begin() {
 	if o.timer == nil {
-		since := cmp.Or(o.asked, time.Now())
-		o.timer = time.AfterFunc(outageDelay-time.Since(since), o.tell)
+		o.timer = time.AfterFunc(outageDelay-time.Since(o.since), o.tell)
 	}
 }
 
@@ -123,11 +124,18 @@ func (o *outage) note(err error) {
 func (o *outage) end() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.asked = time.Time{}
+	o.since = time.Time{}
 	if o.timer != nil {
 		o.timer.Stop()
 		o.timer = nil
 	}
+}
+
+// isShorterThan reports whether the service does not work, but has failed for less than d.
+func (o *outage) isShorterThan(d time.Duration) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return !o.since.IsZero() && time.Since(o.since) < d
 }
 
 func (o *outage) tell() {

@@ -2,7 +2,6 @@ package acquire
 
 import (
 	"context"
-	"sync/atomic"
 	"time"
 
 	"github.com/dlock/dlock/backend"
@@ -11,35 +10,18 @@ import (
 )
 
 // limitWait returns a context that ends with errWaitOver at the end of a wait. If the service does not work then, the
-// wait goes on until it does, or for patience.PastWait. limitWait watches the service through the functions of req, which
-// must be set.
-func (w *waiter) limitWait(ctx context.Context, req *backend.Request) (context.Context, context.CancelFunc) {
+// wait goes on until it does, or for patience.PastWait.
+func (w *waiter) limitWait(ctx context.Context, req backend.Request, outage *outage) (context.Context, context.CancelFunc) {
 	end := w.asked.Add(w.o.Wait)
-	extra := patience.PastWait(*req, w.b.Limits().Login, time.Until(end))
+	extra := patience.PastWait(req, w.b.Limits().Login, time.Until(end))
 	if extra == 0 || w.b.Limits().NoDeadline { // a kernel always answers
 		return context.WithDeadlineCause(ctx, end, errWaitOver)
 	}
-	var downSince atomic.Pointer[time.Time] // nil while the service works
-	downSince.Store(new(time.Now()))
-	failed, waiting := req.Failed, req.Waiting
-	req.Failed = func(err error) {
-		if err == nil {
-			downSince.Store(nil)
-		} else {
-			downSince.CompareAndSwap(nil, new(time.Now()))
-		}
-		failed(err)
-	}
-	req.Waiting = func(wait backend.Wait) error {
-		downSince.Store(nil)
-		return waiting(wait)
-	}
-
 	ctx, stop := context.WithTimeoutCause(ctx, max(0, time.Until(end))+extra, errWaitOver)
 	ctx, leave := context.WithCancelCause(ctx)
 	go func() {
 		for pause := time.Until(end); contend.Sleep(ctx, pause) == nil; pause = 100 * time.Millisecond {
-			if since := downSince.Load(); since == nil || time.Since(*since) >= extra {
+			if !outage.isShorterThan(extra) {
 				leave(errWaitOver)
 			}
 		}

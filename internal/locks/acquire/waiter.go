@@ -91,7 +91,7 @@ func (w *waiter) send(ctx context.Context, req backend.Request) (backend.Hold, e
 		defer stop()
 	} else if w.o.Wait > 0 {
 		var stop context.CancelFunc
-		ctx, stop = w.limitWait(ctx, &req)
+		ctx, stop = w.limitWait(ctx, req, outage)
 		defer stop()
 	}
 	return held.Await(ctx, leaveTime, func() (backend.Hold, error) {
