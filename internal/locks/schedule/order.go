@@ -76,11 +76,7 @@ func (t *Turn) Yields() bool { return t.yields.Load() }
 
 // IsNewest reports whether p names this run as the newest. It accepts nil.
 func (t *Turn) IsNewest(p *backend.PeriodRecord) bool {
-	if p == nil || !t.Taken() {
-		return false
-	}
-	rec, _ := decode(p.Text)
-	return rec.Newest == *t.taken.Load()
+	return t.Taken() && seenIn(p).Newest == *t.taken.Load()
 }
 
 // Precede makes this run older than any other that has a turn, unless that one has clearly asked before. Call it before

@@ -104,6 +104,14 @@ func decode(text []byte) (r record, err error) {
 	return r, nil
 }
 
+// seenIn returns the record in p, which may be nil, for a reader that leaves the report of a damaged one to others.
+func seenIn(p *backend.PeriodRecord) (r record) {
+	if p != nil {
+		r, _ = decode(p.Text)
+	}
+	return r
+}
+
 // reserve is the room that notes leave for 0.3.0, which cannot trim them. It suffices for 16 steps and a result.
 const reserve = 1024
 

@@ -1,6 +1,7 @@
 package schedule
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"slices"
@@ -110,14 +111,14 @@ func (j *Job) runningStart(ctx context.Context, rec record, r request, holders [
 	if s.Result != nil {
 		return nil, nil
 	}
-	locks, err := j.inspect(ctx, j.name)
+	locks, err := j.inspect(ctx, j.place.name)
 	if err != nil {
 		return nil, err
 	}
 	if slices.ContainsFunc(locks, func(l backend.Status) bool { return l.Period != nil && s.running(l) }) {
 		return s, nil
 	}
-	_, later, err := place{j.store, j.name}.load(ctx)
+	_, later, err := j.place.load(ctx)
 	if err == nil && !slices.ContainsFunc(later.Starts, func(l start) bool { return l.Token == s.Token && l.Result == nil }) {
 		err = errConflict // the run has ended since rec was read, so the caller must read it again
 	}
@@ -206,10 +207,7 @@ func (rec *record) noteRefusal(r request, id string) (warn bool) {
 	if found && r.Started.Sub(last.At.time()) < warningPause {
 		e.Before = last.Before + 1
 	}
-	warned := last.Warned
-	if warned == 0 {
-		warned = last.At
-	}
+	warned := cmp.Or(last.Warned, last.At)
 	if e.Before >= firstWarnings && r.Started.Sub(warned.time()) < warningPause {
 		e.Warned = warned
 	}

@@ -96,19 +96,12 @@ func (s Steps) Clear(ctx context.Context) error {
 
 // Running reports whether p has a step that has not ended and is not spared, and the longest grace period. It accepts nil.
 func (s Steps) Running(p *backend.PeriodRecord, spared []uint32) (grace time.Duration, found bool) {
-	if p == nil {
-		return 0, false
-	}
-	rec, _ := decode(p.Text) // no step can add itself to a record that cannot be read
-	return s.running(rec, spared)
+	return s.running(seenIn(p), spared) // no step can add itself to a record that cannot be read
 }
 
 // Has reports whether p shows the step with this ID. Of the unlisted steps, it shows only a single one. It accepts nil.
 func (s Steps) Has(p *backend.PeriodRecord, id uint32) bool {
-	if p == nil {
-		return false
-	}
-	rec, _ := decode(p.Text)
+	rec := seenIn(p)
 	return rec.Unlisted.Sum == id || slices.ContainsFunc(rec.Steps, func(e step) bool { return e.Holder == s.holder && e.ID == id })
 }
 

@@ -28,7 +28,7 @@ func (j *Job) glance(ctx context.Context) view {
 	defer cancel()
 	r := j.request // an abandoned try must not read it while a grant changes it
 	v, _ := held.Await(ctx, 0, func() (view, error) {
-		stored, rec, err := place{j.store, j.name}.load(ctx)
+		stored, rec, err := j.place.load(ctx)
 		if err != nil {
 			return view{}, err
 		}
