@@ -139,8 +139,7 @@ func (a *acquisition) reopen() error {
 // lockFiles locks the queue file and the lock file without waiting.
 func (a *acquisition) lockFiles() (err error) {
 	if a.queue == nil {
-		d, name := a.queueFile()
-		if a.queue, err = tryFlock(d, name, unix.LOCK_EX); err != nil {
+		if a.queue, err = tryFlock(a.state, queueName, unix.LOCK_EX); err != nil {
 			return err
 		}
 	}

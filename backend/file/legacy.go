@@ -92,7 +92,7 @@ func (l *lock) addLegacy(s *stored) (err error) {
 	}
 	for _, h := range s.legacy.Holders {
 		rebooted := current != recorded || current == "" && h.Since > s.now
-		if h.Expires != 0 && rebooted || h.Expires == 0 && !l.locked(legacyProcessPrefix, h.Token) {
+		if h.Expires != 0 && rebooted || h.Expires == 0 && !l.locked(legacyProcessPrefix+h.Token) {
 			s.dead = append(s.dead, legacyProcessPrefix+h.Token)
 			continue
 		}

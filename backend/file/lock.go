@@ -103,17 +103,11 @@ func (l *lock) close() {
 // lockFile returns the directory and the name of the file that flock(1) locks too.
 func (l *lock) lockFile() (*dir, string) { return l.dir, l.base + lockSuffix }
 
-// queueFile returns the directory and the name of the file that the first waiter has locked.
-func (l *lock) queueFile() (*dir, string) { return l.state, queueName }
-
-// processFile returns the directory and the name of the file that shows whether a process lives.
-func (l *lock) processFile(token string) (*dir, string) { return l.state, processPrefix + token }
-
-// splitProcessFile returns the two parts of the name of a process file, or false for another name.
-func splitProcessFile(name string) (prefix, token string, ok bool) {
+// processToken returns the token in the name of a process file of any release, or false for another name.
+func processToken(name string) (string, bool) {
 	word, token, _ := strings.Cut(name, "-")
-	prefix = word + "-"
-	return prefix, token, (prefix == processPrefix || prefix == legacyProcessPrefix) && isToken(token)
+	prefix := word + "-"
+	return token, (prefix == processPrefix || prefix == legacyProcessPrefix) && isToken(token)
 }
 
 // processFiles returns the names of all process files.
@@ -125,7 +119,7 @@ func (l *lock) processFiles() []string {
 	defer d.Close()
 	names, _ := d.Readdirnames(-1)
 	return slices.DeleteFunc(names, func(name string) bool {
-		_, _, ok := splitProcessFile(name)
+		_, ok := processToken(name)
 		return !ok
 	})
 }
@@ -133,21 +127,21 @@ func (l *lock) processFiles() []string {
 // removeProcessFiles removes process files. Only the process with the mutex may remove those of others.
 func (l *lock) removeProcessFiles(names ...string) {
 	for _, name := range names {
-		if _, _, ok := splitProcessFile(name); ok {
+		if _, ok := processToken(name); ok {
 			_ = l.state.remove(name)
 		}
 	}
 }
 
 // alive reports whether a process has the process file of this token locked.
-func (l *lock) alive(token string) bool { return l.locked(processPrefix, token) }
+func (l *lock) alive(token string) bool { return l.locked(processPrefix + token) }
 
-// locked is like alive, for the process files of any release.
-func (l *lock) locked(prefix, token string) bool {
-	if !isToken(token) {
+// locked reports whether name is the process file of a living process.
+func (l *lock) locked(name string) bool {
+	if _, ok := processToken(name); !ok {
 		return false // somebody edited the record
 	}
-	f, err := l.state.openFile(prefix+token, unix.O_RDONLY)
+	f, err := l.state.openFile(name, unix.O_RDONLY)
 	if err != nil {
 		return !errors.Is(err, fs.ErrNotExist) // in doubt, somebody has the lock
 	}
@@ -157,12 +151,7 @@ func (l *lock) locked(prefix, token string) bool {
 
 // isToken reports whether token can be part of a file name.
 func isToken(token string) bool {
-	for _, c := range token {
-		if (c < '0' || c > '9') && (c < 'a' || c > 'z') && c != '-' {
-			return false
-		}
-	}
-	return token != "" && len(token) <= 64
+	return token != "" && len(token) <= 64 && strings.Trim(token, "abcdefghijklmnopqrstuvwxyz0123456789-") == ""
 }
 
 // checkDirectories returns an error if somebody removed or replaced the directories of the lock. Other

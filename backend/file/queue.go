@@ -18,8 +18,7 @@ import (
 // nobody can see the file before it is locked.
 func (a *acquisition) lockProcessFile() (err error) {
 	if a.process == nil {
-		d, name := a.processFile(a.req.Token)
-		a.process, err = tryFlock(d, name, unix.LOCK_EX)
+		a.process, err = tryFlock(a.state, processPrefix+a.req.Token, unix.LOCK_EX)
 	}
 	return err
 }
@@ -40,8 +39,7 @@ func (a *acquisition) showWaiter() error {
 	if err := a.lockProcessFile(); err != nil {
 		return err
 	}
-	d, name := a.processFile(a.req.Token)
-	f, err := d.openFile(name, unix.O_WRONLY)
+	f, err := a.state.openFile(processPrefix+a.req.Token, unix.O_WRONLY)
 	if err != nil {
 		return err
 	}
@@ -65,7 +63,7 @@ func (l *lock) waiterFiles(s *stored) []string {
 		holds[h.Token] = true
 	}
 	names := slices.DeleteFunc(l.processFiles(), func(name string) bool {
-		_, token, _ := splitProcessFile(name)
+		token, _ := processToken(name)
 		return holds[token]
 	})
 	rand.Shuffle(len(names), func(i, j int) { names[i], names[j] = names[j], names[i] })
@@ -80,7 +78,7 @@ func (l *lock) countWaiters(s *stored) (n int) {
 		if n == mostExamined {
 			return n + len(names) - i
 		}
-		if !l.lockedProcessFile(name) {
+		if !l.locked(name) {
 			l.removeProcessFiles(name)
 		} else if _, ok := l.readWaiter(name); ok {
 			n++
@@ -93,7 +91,7 @@ func (l *lock) countWaiters(s *stored) (n int) {
 func (l *lock) waiters(s *stored) (waiters []backend.Waiter) {
 	var found []record.Waiter
 	for _, name := range l.waiterFiles(s) {
-		if w, ok := l.readWaiter(name); ok && l.lockedProcessFile(name) {
+		if w, ok := l.readWaiter(name); ok && l.locked(name) {
 			found = append(found, w)
 		}
 	}
@@ -104,12 +102,6 @@ func (l *lock) waiters(s *stored) (waiters []backend.Waiter) {
 		waiters = append(waiters, status)
 	}
 	return waiters
-}
-
-// lockedProcessFile reports whether name is the process file of a living process.
-func (l *lock) lockedProcessFile(name string) bool {
-	prefix, token, ok := splitProcessFile(name)
-	return ok && l.locked(prefix, token)
 }
 
 // readWaiter reads a process file. The file of a holder that did not have to wait is empty.

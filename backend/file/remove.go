@@ -41,14 +41,17 @@ func (l *lock) removeUnused(s *stored) error {
 	if _, err := l.readPeriod(); err != nil && !errors.Is(err, damage.ErrPeriod) { // it may have a newer format
 		return err
 	}
-	for _, file := range []func() (*dir, string){l.queueFile, l.lockFile} {
-		d, name := file()
-		f, err := tryFlock(d, name, unix.LOCK_EX)
-		if err != nil {
-			return err
-		}
-		defer unlock(f)
+	queue, err := tryFlock(l.state, queueName, unix.LOCK_EX)
+	if err != nil {
+		return err
 	}
+	defer unlock(queue)
+	d, name := l.lockFile()
+	kernel, err := tryFlock(d, name, unix.LOCK_EX)
+	if err != nil {
+		return err
+	}
+	defer unlock(kernel)
 	if err := l.state.remove(periodName, periodSpareName); err != nil {
 		return err
 	}

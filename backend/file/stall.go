@@ -78,7 +78,7 @@ func (l *lock) wantsOtherMode(s *stored, limit int) bool {
 		return false
 	}
 	differs := func(name string) bool {
-		if !l.lockedProcessFile(name) {
+		if !l.locked(name) {
 			return false
 		}
 		w, ok := l.readWaiter(name)

@@ -42,8 +42,7 @@ const (
 // waitInQueue waits for the queue file. The kernel does not report that the first waiter is suspended, so another
 // goroutine looks now and then. If that ends the wait, there is neither an error nor a queue file.
 func (a *acquisition) waitInQueue(ctx context.Context) error {
-	d, name := a.queueFile()
-	queue, err := d.openFile(name, d.lockFlags()|unix.O_CREAT)
+	queue, err := a.state.openFile(queueName, a.state.lockFlags()|unix.O_CREAT)
 	if err != nil {
 		return err
 	}
@@ -53,7 +52,7 @@ func (a *acquisition) waitInQueue(ctx context.Context) error {
 		defer cancel()
 		every := min(time.Second+time.Duration(a.ahead)*firstLook, rarestLook) // in a long queue, most waiters look rarely
 		for pause := firstLook; contend.Sleep(ctx, pause) == nil; pause = every {
-			if a.checkDirectories() != nil || !stillNamed(d, name, queue) || a.passStalled(ctx) {
+			if a.checkDirectories() != nil || !stillNamed(a.state, queueName, queue) || a.passStalled(ctx) {
 				return
 			}
 		}
@@ -62,7 +61,7 @@ func (a *acquisition) waitInQueue(ctx context.Context) error {
 	ended := ctx.Err() != nil
 	cancel()
 	watcher.Wait()
-	if err == nil && stillNamed(d, name, queue) {
+	if err == nil && stillNamed(a.state, queueName, queue) {
 		a.queue = queue
 		return nil
 	}

@@ -73,7 +73,7 @@ func (w *watch) follow(l *lock, holders []record.Holder) {
 	for _, h := range holders {
 		hasProcess := h.Expires == 0 && isToken(h.Token)
 		if hasProcess && w.followed[h.Token] == nil && len(w.followed) < mostFollowed {
-			w.followed[h.Token] = w.markWhenUnlocked(l.processFile(h.Token))
+			w.followed[h.Token] = w.markWhenUnlocked(l.state, processPrefix+h.Token)
 		}
 	}
 }
