@@ -77,11 +77,11 @@ func (d *dir) shared() bool { return d.sticky || d.perm&0o022 != 0 }
 func (d *dir) openSub(name string, create bool) (*dir, error) {
 	path := d.Name() + "/" + name
 	flags := unix.O_RDONLY | unix.O_DIRECTORY | unix.O_NOFOLLOW | unix.O_CLOEXEC
-	fd, err := d.retryDenied(func() (int, error) { return unix.Openat(d.fd(), name, flags, 0) })
+	fd, err := d.openPatiently(name, flags)
 	if errors.Is(err, unix.ENOENT) && create {
 		err = unix.Mkdirat(d.fd(), name, d.perm&^unix.S_ISGID) // see setPermissions
 		if err == nil || errors.Is(err, unix.EEXIST) {
-			fd, err = d.retryDenied(func() (int, error) { return unix.Openat(d.fd(), name, flags, 0) })
+			fd, err = d.openPatiently(name, flags)
 		}
 	}
 	if err != nil {
@@ -92,12 +92,12 @@ func (d *dir) openSub(name string, create bool) (*dir, error) {
 		d.setOwner(fd)
 		d.setPermissions(fd, d.perm)
 	}
-	if err := d.checkOwner(fd, path); err != nil {
-		unix.Close(fd)
-		return nil, err
-	}
 	sub, err := newDir(fd, path)
 	if err != nil {
+		return nil, err
+	}
+	if err := d.checkOwner(path, sub.owner); err != nil {
+		sub.Close()
 		return nil, err
 	}
 	sub.sticky, sub.owner, sub.network = d.sticky, d.owner, d.network
@@ -111,7 +111,7 @@ func (d *dir) openFile(name string, flags int) (*os.File, error) {
 	create := flags&unix.O_CREAT != 0
 	flags = flags&^unix.O_CREAT | unix.O_NOFOLLOW | unix.O_CLOEXEC | unix.O_NONBLOCK // opening a named pipe must not block
 	for {
-		fd, err := d.retryDenied(func() (int, error) { return unix.Openat(d.fd(), name, flags, 0) })
+		fd, err := d.openPatiently(name, flags)
 		if errors.Is(err, unix.ENOENT) && create {
 			fd, err = unix.Openat(d.fd(), name, flags|unix.O_CREAT|unix.O_EXCL, d.filePerm(name))
 			if errors.Is(err, unix.EEXIST) {
@@ -136,13 +136,13 @@ func (d *dir) openFile(name string, flags int) (*os.File, error) {
 	}
 }
 
-// reopen opens the directory again, to list its files from the beginning.
-func (d *dir) reopen() (*os.File, error) {
-	fd, err := unix.Openat(d.fd(), ".", unix.O_RDONLY|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
+// openUnchecked opens a file of d, or d itself as ".", to flush or list it. It returns nil after an error.
+func (d *dir) openUnchecked(name string) *os.File {
+	fd, err := unix.Openat(d.fd(), name, unix.O_RDONLY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
 	if err != nil {
-		return nil, err
+		return nil
 	}
-	return os.NewFile(uintptr(fd), d.Name()), nil
+	return os.NewFile(uintptr(fd), name)
 }
 
 // remove removes files of d, if they exist.

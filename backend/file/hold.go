@@ -167,5 +167,5 @@ func (h *hold) open(name string) *os.File {
 	if h.kernel == nil {
 		return nil
 	}
-	return h.openForFlush(name)
+	return h.state.openUnchecked(name)
 }

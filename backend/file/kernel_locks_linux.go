@@ -5,6 +5,7 @@ package file
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -68,15 +69,9 @@ func parseKernelLocks(text string, kinds ...string) kernelLocks {
 	return locks
 }
 
-func parseInode(s string) (inode, bool) {
-	parts := strings.Split(s, ":")
-	if len(parts) != 3 {
-		return inode{}, false
-	}
-	major, err1 := strconv.ParseUint(parts[0], 16, 32)
-	minor, err2 := strconv.ParseUint(parts[1], 16, 32)
-	number, err3 := strconv.ParseUint(parts[2], 10, 64)
-	return inode{uint32(major), uint32(minor), number}, err1 == nil && err2 == nil && err3 == nil
+func parseInode(s string) (file inode, ok bool) {
+	_, err := fmt.Sscanf(s, "%x:%x:%d", &file.major, &file.minor, &file.number)
+	return file, err == nil
 }
 
 // listsAllLocks reports whether /proc/locks shows each lock on a file. It hides the locks of other containers and

@@ -112,8 +112,8 @@ func processToken(name string) (string, bool) {
 
 // processFiles returns the names of all process files.
 func (l *lock) processFiles() []string {
-	d, err := l.state.reopen()
-	if err != nil {
+	d := l.state.openUnchecked(".") // a new descriptor lists the files from the beginning
+	if d == nil {
 		return nil
 	}
 	defer d.Close()

@@ -101,7 +101,7 @@ func (b *Backend) SwapPeriod(ctx context.Context, name string, old backend.Perio
 		return err
 	})
 	if swapped { // without the mutex, since others must not wait for the disk
-		flush(l.openForFlush, periodName)
+		flush(l.state.openUnchecked, periodName)
 	}
 	return swapped, err
 }

@@ -60,16 +60,16 @@ func isEmpty(fd int) bool {
 	return count == 0
 }
 
-// retryDenied calls open again for 100 ms if permission is denied. Another user, or root, may have just
+// openPatiently opens a file of d, and tries again for 100 ms if permission is denied. Another user, or root, may have just
 // created the file, and not yet set its permissions or owner.
-func (d *dir) retryDenied(open func() (int, error)) (int, error) {
+func (d *dir) openPatiently(name string, flags int) (int, error) {
 	others := d.perm&0o022 != 0 || int(d.owner) == os.Geteuid()
 	for range 20 {
-		fd, err := open()
+		fd, err := unix.Openat(d.fd(), name, flags, 0)
 		if !errors.Is(err, unix.EACCES) || !others {
 			return fd, err
 		}
 		time.Sleep(5 * time.Millisecond)
 	}
-	return open()
+	return unix.Openat(d.fd(), name, flags, 0)
 }

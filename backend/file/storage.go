@@ -109,12 +109,3 @@ func flush(open func(name string) *os.File, name string) {
 		}
 	}
 }
-
-// openForFlush opens a file of the lock, or returns nil.
-func (l *lock) openForFlush(name string) *os.File {
-	fd, err := unix.Openat(l.state.fd(), name, unix.O_RDONLY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
-	if err != nil {
-		return nil
-	}
-	return os.NewFile(uintptr(fd), name)
-}

@@ -25,23 +25,16 @@ func (d *dir) checkFile(fd int, path string) error {
 	case st.Nlink > 1 && (d.shared() || d.owner != uint32(os.Geteuid())):
 		return failed("lock file", fmt.Errorf("%s has a second name (hard link) and may be a trap; "+hintElsewhere, path))
 	}
-	return d.checkOwner(fd, path)
+	return d.checkOwner(path, st.Uid)
 }
 
 // checkOwner returns an error for a file of another user in a sticky directory. Root and the owner of the
 // directory are trusted.
-func (d *dir) checkOwner(fd int, path string) error {
-	if !d.sticky {
+func (d *dir) checkOwner(path string, uid uint32) error {
+	if !d.sticky || uid == uint32(os.Geteuid()) || uid == d.owner || uid == 0 {
 		return nil
 	}
-	var st unix.Stat_t
-	if err := unix.Fstat(fd, &st); err != nil {
-		return failed("lock file", &fs.PathError{Op: "stat", Path: path, Err: err})
-	}
-	if st.Uid == uint32(os.Geteuid()) || st.Uid == d.owner || st.Uid == 0 {
-		return nil
-	}
-	return foreignFile(path, st.Uid)
+	return foreignFile(path, uid)
 }
 
 // foreignFile returns the error for a file of another user in a sticky directory.
