@@ -97,11 +97,7 @@ func (h *hold) Detach(ctx context.Context, left time.Duration, ran *backend.Resu
 
 // Attach returns the lock that dlock acquire took with this token.
 func (b *Backend) Attach(ctx context.Context, name, token string, ttl time.Duration) (backend.Hold, error) {
-	l, err := b.load(ctx, name)
-	if err != nil {
-		return nil, err
-	}
-	s, err := b.read(ctx, l, name)
+	s, err := b.inspect(ctx, name)
 	if err != nil {
 		return nil, err
 	}
@@ -113,7 +109,7 @@ func (b *Backend) Attach(ctx context.Context, name, token string, ttl time.Durat
 		return nil, backend.ErrRunning
 	}
 	h := &hold{b: b, name: name, ttl: cmp.Or(ttl, s.Holders[i].TTL), grant: backend.Grant{Token: token, Fence: s.Holders[i].Fence}}
-	h.seen.Store(l)
+	h.seen.Store(&s.lease)
 	return h, nil
 }
 
