@@ -160,7 +160,8 @@ func (a *app) keepLock(o *acquireOptions, link *background.Link, signals *runner
 		a.ui.Out = link.Stderr(time.Duration(o.grace))
 		return link.Detach(0)
 	}
-	out, err := j.do(service, link.Target, work{plan: plan, command: session.Job{Process: link.Process, Started: started}, acquired: acquired})
+	script := session.Job{Spec: runner.Spec{Process: link.Process}, Started: started}
+	out, err := j.do(service, link.Target, work{plan: plan, command: script, acquired: acquired})
 	requests.Close(out.ReleaseErr)
 	if errors.Is(err, runner.ErrNoProcess) {
 		return endedEarly(o)

@@ -93,7 +93,8 @@ func (a *app) run(o *runOptions, summary *runSummary) error {
 	line.WarnMissingName(a.ui)
 	a.warnOfSchedule(o)
 	a.warnOfBashRedirection(o)
-	command := session.Job{Path: path, Command: o.command, Log: o.log, Env: os.Environ()} // it keeps the variables of its CI step
+	spec := runner.Spec{Path: path, Args: o.command, Env: os.Environ()} // it keeps the variables of its CI step
+	command := session.Job{Spec: spec, Log: o.log}
 	o.useJobMember(a.settings)
 	followJobToken(a.ui, o.jobToken(a.settings))
 	service, t, err := a.service()

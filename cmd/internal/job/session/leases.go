@@ -40,35 +40,16 @@ func (s *session) followLeases(told boottime.Instant) {
 	update() // for a renewal during the start
 }
 
-// losses are the reasons for which locks were lost while the command was running, by name.
-type losses map[string]error
-
-func (lost losses) first(locks []Lock) error {
-	for _, l := range locks {
-		if err := lost[l.Name]; err != nil {
-			return err
-		}
+// watchLosses stops the command when any lock is lost, until the returned function is called. That returns why each
+// lock was lost, or nil, in the order of List.
+func (s *session) watchLosses() (stop func() []error) {
+	var watchers sync.WaitGroup
+	lost := make([]error, len(s.List))
+	ended := make(chan struct{})
+	for i, l := range s.List {
+		watchers.Go(func() { lost[i] = s.watchLoss(l, ended) })
 	}
-	return nil
-}
-
-// watchLosses stops the command when any lock is lost, until the returned function is called.
-func (s *session) watchLosses() (stop func() losses) {
-	var (
-		watchers sync.WaitGroup
-		mu       sync.Mutex
-		lost     = losses{}
-		ended    = make(chan struct{})
-	)
-	for _, l := range s.List {
-		watchers.Go(func() {
-			err := s.watchLoss(l, ended)
-			mu.Lock()
-			defer mu.Unlock()
-			lost[l.Name] = err
-		})
-	}
-	return func() losses {
+	return func() []error {
 		close(ended)
 		watchers.Wait()
 		return lost

@@ -11,8 +11,12 @@ import (
 	"github.com/dlock/dlock/internal/held"
 )
 
-// release releases all locks at the same time, and reports failures. exitCode is nil if no command ran.
-func (s *session) release(exitCode *int, lost losses) error {
+// release releases all locks at the same time, and reports failures. exitCode is nil if no command ran. lost is the
+// result of watchLosses, or nil.
+func (s *session) release(exitCode *int, lost []error) error {
+	if lost == nil {
+		lost = make([]error, len(s.List))
+	}
 	s.events.Finishing()
 	s.shutdown.JobEnded()
 	hurry, cancel := s.shutdown.Context()
@@ -20,9 +24,9 @@ func (s *session) release(exitCode *int, lost losses) error {
 	errs := make([]error, len(s.List))
 	var others sync.WaitGroup
 	for i, l := range s.List[1:] {
-		others.Go(func() { errs[i+1] = s.releaseOne(hurry, l, exitCode, lost[l.Name]) })
+		others.Go(func() { errs[i+1] = s.releaseOne(hurry, l, exitCode, lost[i+1]) })
 	}
-	errs[0] = s.releaseOne(hurry, s.List[0], exitCode, lost[s.List[0].Name])
+	errs[0] = s.releaseOne(hurry, s.List[0], exitCode, lost[0])
 	others.Wait()
 	return errors.Join(errs...)
 }

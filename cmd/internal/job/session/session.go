@@ -3,10 +3,10 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"os"
-	"syscall"
 	"time"
 
 	"github.com/google/uuid"
@@ -18,7 +18,6 @@ import (
 	"github.com/dlock/dlock/internal/held"
 	"github.com/dlock/dlock/internal/locks"
 	"github.com/dlock/dlock/internal/locks/schedule"
-	"github.com/dlock/dlock/internal/proc"
 	"github.com/dlock/dlock/runner"
 )
 
@@ -34,24 +33,14 @@ type Locks struct {
 
 // Job is a command, and when to stop it.
 type Job struct {
-	Path    string // as runner.Find returned it
-	Command []string
-	Env     []string     // nil for that of this process
-	Process proc.Process // an existing process in place of the command; see runner.Spec
-	Log     *string      // the file for the command's output, or nil
+	// Run completes the Spec with all that depends on the locks and the log. A nil Env means that of this process.
+	runner.Spec
+
+	Log        *string // the file for the command's output, or nil
+	IgnoreLoss bool    // let the command continue if a lock is lost
 
 	// Started is called when the command runs, and may be nil. After an error, Process no longer needs the locks.
 	Started func(*runner.Command) error
-
-	Signals *runner.Signals
-	Guard   *runner.Guard
-
-	MaxRun     time.Duration  // 0: no limit
-	Grace      time.Duration  // from StopSignal to SIGKILL
-	StopSignal syscall.Signal // 0: SIGTERM
-	KillMode   runner.KillMode
-	Background runner.Background
-	IgnoreLoss bool // let the command continue if a lock is lost
 }
 
 // Events receives what a person should know during a run. The methods must not block. Several goroutines call them.
@@ -139,11 +128,11 @@ func (s *session) start() (err error) {
 	if s.Env == nil {
 		s.Env = os.Environ()
 	}
-	spec := runner.Spec{
-		Path: s.Path, Args: s.Command, Process: s.Process, Env: s.environ(s.Env, id), Mark: `"run":"` + id + `"`,
-		Signals: s.Signals, Guard: s.Guard, Grace: s.Grace, MaxRun: s.MaxRun, Background: s.Background, Report: s.report,
-		StopSignal: s.StopSignal, KillMode: s.KillMode, Output: s.log.Output(),
-	}
+	spec := s.Spec
+	spec.Env = s.environ(s.Env, id)
+	spec.Mark = `"run":"` + id + `"`
+	spec.Report = s.report
+	spec.Output = s.log.Output()
 	for _, l := range s.List {
 		if loss := l.Loss(); loss != nil {
 			return &held.EarlyLossError{Err: loss.Err}
@@ -184,7 +173,7 @@ func (s *session) wait() Outcome {
 	out := Outcome{Result: s.process.Wait()}
 	lost := stopWatching()
 	if out.Cause != runner.Ended || s.IgnoreLoss { // otherwise the command ended before it was told to
-		out.Lost = lost.first(s.List)
+		out.Lost = cmp.Or(lost...)
 	}
 	out.Renewals = s.List[0].Renewals()
 	s.closeLog(s.describe(out), out.storedCode() != 0)

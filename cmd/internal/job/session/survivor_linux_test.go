@@ -64,8 +64,10 @@ func runSurvivor(t *testing.T, ready string) {
 		t.Fatal(err)
 	}
 	job := Job{
-		Path: "/bin/sh", Signals: runner.Subscribe(), Guard: runner.StartGuard(),
-		Command: []string{"sh", "-c", `exec setpriv --reuid=65534 --clear-groups sh -c 'echo; read line' >"$0"`, ready},
+		Spec: runner.Spec{
+			Path: "/bin/sh", Signals: runner.Subscribe(), Guard: runner.StartGuard(),
+			Args: []string{"sh", "-c", `exec setpriv --reuid=65534 --clear-groups sh -c 'echo; read line' >"$0"`, ready},
+		},
 		Started: func(c *runner.Command) error {
 			backendtest.Eventually(t, "the command belongs to another user", func() bool {
 				info, err := os.Stat(ready)
