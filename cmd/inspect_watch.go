@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
-	"slices"
 	"syscall"
 	"time"
 
@@ -37,11 +36,8 @@ func (a *app) watch(o *inspectOptions, read func(context.Context) status.Report)
 		defer w.restoreTerminal()
 		wanted = append(wanted, syscall.SIGTSTP, syscall.SIGCONT, syscall.SIGWINCH)
 	}
-	wanted = slices.DeleteFunc(wanted, signal.Ignored) // nohup(1) ignores SIGHUP
 	signals := make(chan os.Signal, 8)
-	if len(wanted) > 0 { // Notify without signals would mean all
-		signal.Notify(signals, wanted...)
-	}
+	interrupt.Notify(signals, wanted...)
 	defer signal.Stop(signals)
 	return w.run(signals)
 }

@@ -5,7 +5,6 @@ import (
 	"io/fs"
 	"os"
 	"os/signal"
-	"slices"
 	"strings"
 	"syscall"
 
@@ -106,7 +105,8 @@ func readTarget(path string) (target.Target, error) {
 		return target.FromFile(path)
 	}
 	signals := make(chan os.Signal, 1)
-	signal.Notify(signals, append(slices.DeleteFunc([]os.Signal{syscall.SIGINT, syscall.SIGHUP}, signal.Ignored), syscall.SIGTERM)...)
+	signal.Notify(signals, syscall.SIGTERM)
+	interrupt.Notify(signals, syscall.SIGINT, syscall.SIGHUP)
 	defer signal.Stop(signals)
 	var t target.Target
 	done := make(chan error, 1)

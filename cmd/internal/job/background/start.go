@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/signal"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -55,9 +54,7 @@ func Start(task Task, signals *runner.Signals) (code int, err error) {
 		ended <- code
 	}()
 	suspend := make(chan os.Signal, 1)
-	if !signal.Ignored(unix.SIGTSTP) {
-		signal.Notify(suspend, unix.SIGTSTP)
-	}
+	interrupt.Notify(suspend, unix.SIGTSTP)
 	var last syscall.Signal
 	for {
 		select {

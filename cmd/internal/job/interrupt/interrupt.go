@@ -155,5 +155,14 @@ func (w *Wait) stopOurselves() error {
 	return nil
 }
 
+// Notify is like signal.Notify, but a signal that this process ignores stays ignored, such as SIGHUP under nohup(1).
+func Notify(c chan<- os.Signal, signals ...os.Signal) {
+	for _, sig := range signals {
+		if !signal.Ignored(sig) {
+			signal.Notify(c, sig)
+		}
+	}
+}
+
 // CancelsWait reports whether sig cancels a pending acquire. Only SIGCONT and SIGWINCH do not.
 func CancelsWait(sig syscall.Signal) bool { return sig != syscall.SIGCONT && sig != syscall.SIGWINCH }

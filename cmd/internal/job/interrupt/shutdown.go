@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"os"
-	"os/signal"
 	"syscall"
 	"time"
 
@@ -24,20 +23,12 @@ type Shutdown chan os.Signal
 // WatchShutdown begins to watch for SIGTERM and SIGINT.
 func WatchShutdown() Shutdown {
 	s := make(Shutdown, 1)
-	s.watch(syscall.SIGTERM, syscall.SIGINT)
+	Notify(s, syscall.SIGTERM, syscall.SIGINT)
 	return s
 }
 
 // JobEnded adds the signals that may have meant something else to the job, such as a reload.
-func (s Shutdown) JobEnded() { s.watch(syscall.SIGHUP, syscall.SIGQUIT) }
-
-func (s Shutdown) watch(signals ...os.Signal) {
-	for _, sig := range signals {
-		if !signal.Ignored(sig) {
-			signal.Notify(s, sig)
-		}
-	}
-}
+func (s Shutdown) JobEnded() { Notify(s, syscall.SIGHUP, syscall.SIGQUIT) }
 
 // Note adds a signal that may have come before WatchShutdown.
 func (s Shutdown) Note(sig os.Signal) {
