@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/dlock/dlock/internal/held"
 	"github.com/dlock/dlock/internal/limited"
 )
 
@@ -100,23 +101,13 @@ func isAbsent(err error) bool {
 
 // inTime also gives up on a read that ignores its context.
 func (h Host) inTime(name string, read func(context.Context) (Table, error)) (Table, error) {
-	type result struct {
-		table Table
-		err   error
-	}
-	ctx, cancel := context.WithCancel(context.Background())
+	ctx, cancel := context.WithTimeout(context.Background(), h.Timeout)
 	defer cancel()
-	done := make(chan result, 1)
-	go func() {
-		t, err := read(ctx)
-		done <- result{t, err}
-	}()
-	select {
-	case r := <-done:
-		return r.table, r.err
-	case <-time.After(h.Timeout):
+	t, err := held.Await(ctx, 0, func() (Table, error) { return read(ctx) })
+	if ctx.Err() != nil {
 		return Table{}, fmt.Errorf("%s timed out after %v", name, h.Timeout)
 	}
+	return t, err
 }
 
 func listCrontab(ctx context.Context, user string) (Table, error) {
