@@ -9,7 +9,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"syscall"
 
 	"golang.org/x/sys/unix"
 )
@@ -61,7 +60,13 @@ func Stream(path string, write func(io.Writer) error) error {
 	if d, found := FindDescriptor(path); found {
 		return d.stream(write)
 	}
-	return replace(path, func(temp string) error { return create(temp, path, write) })
+	return replace(path, 0o666, func(f *os.File) error {
+		var old unix.Stat_t
+		if unix.Lstat(path, &old) == nil && old.Mode&unix.S_IFMT == unix.S_IFREG && int(old.Uid) == os.Geteuid() {
+			_ = f.Chmod(os.FileMode(old.Mode).Perm())
+		}
+		return write(f)
+	})
 }
 
 // WritePrivate is like Write, but only this user may read the file, and the text survives a reboot.
@@ -69,14 +74,10 @@ func WritePrivate(path string, text []byte) error {
 	if _, found := FindDescriptor(path); found {
 		return Write(path, text)
 	}
-	err := replace(path, func(temp string) error {
-		f, err := os.OpenFile(temp, newFile, 0o600)
-		if err != nil {
-			return err
-		}
+	err := replace(path, 0o600, func(f *os.File) error {
 		_ = f.Chmod(0o600) // whatever the umask is
-		_, err = f.Write(text)
-		return errors.Join(err, f.Sync(), f.Close())
+		_, err := f.Write(text)
+		return errors.Join(err, f.Sync())
 	})
 	if dir, failed := os.Open(filepath.Dir(path)); failed == nil {
 		_ = dir.Sync() // not all file systems can
@@ -85,16 +86,17 @@ func WritePrivate(path string, text []byte) error {
 	return err
 }
 
-const newFile = os.O_WRONLY | os.O_CREATE | os.O_EXCL | syscall.O_CLOEXEC
-
-// replace lets create write a temporary file, which then takes the place of path.
-func replace(path string, create func(temp string) error) error {
+// replace lets fill write a temporary file with these permissions, which then takes the place of path.
+func replace(path string, perm os.FileMode, fill func(*os.File) error) error {
 	if err := Check(path); err != nil { // do not replace a device
 		return err
 	}
 	temp := filepath.Join(filepath.Dir(path), fmt.Sprintf(".%.100s.%d.tmp", filepath.Base(path), os.Getpid()))
 	_ = os.Remove(temp) // left by a killed process with the same pid
-	err := create(temp)
+	f, err := os.OpenFile(temp, os.O_WRONLY|os.O_CREATE|os.O_EXCL, perm)
+	if err == nil {
+		err = errors.Join(fill(f), f.Close())
+	}
 	if err == nil {
 		err = os.Rename(temp, path)
 	}
@@ -102,17 +104,4 @@ func replace(path string, create func(temp string) error) error {
 		_ = os.Remove(temp)
 	}
 	return err
-}
-
-// create writes a new file with the permissions of the file model, if that exists and belongs to this user.
-func create(path, model string, write func(io.Writer) error) error {
-	f, err := os.OpenFile(path, newFile, 0o666)
-	if err != nil {
-		return err
-	}
-	var old unix.Stat_t
-	if unix.Lstat(model, &old) == nil && old.Mode&unix.S_IFMT == unix.S_IFREG && int(old.Uid) == os.Geteuid() {
-		_ = f.Chmod(os.FileMode(old.Mode).Perm())
-	}
-	return errors.Join(write(f), f.Close())
 }
