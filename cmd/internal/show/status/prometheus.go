@@ -6,19 +6,20 @@ import (
 	"io"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/internal/locks/schedule"
 )
 
-// metric describes one number per lock. Its value is empty if it is not known.
-type metric struct {
+// metric describes one number per lock or per job. Its value is empty if it is not known.
+type metric[T any] struct {
 	name, help string
-	value      func(backend.Status) string
+	value      func(T) string
 }
 
-var metrics = []metric{
+var metrics = []metric[backend.Status]{
 	{"dlock_lock_held", "1 if the lock is held, else 0.", held},
 	{"dlock_lock_holders", "Number of holders.", holders},
 	{"dlock_lock_age_seconds", "Time since the oldest holder got the lock.", oldest},
@@ -33,29 +34,29 @@ var metrics = []metric{
 	{"dlock_lock_problems", "Number of problems that dlock inspect shows.", func(s backend.Status) string { return strconv.Itoa(len(problems(s))) }},
 }
 
-// jobMetric describes one number per periodic job, like metric.
-type jobMetric struct {
-	name, help string
-	value      func(backend.Status, schedule.Health) string
+// lockJob is a periodic job with its lock.
+type lockJob struct {
+	*schedule.Health
+	lock *backend.Status
 }
 
-var jobMetrics = []jobMetric{
+var jobMetrics = []metric[lockJob]{
 	{"dlock_job_failed", "1 if the job's last run failed, timed out or crashed, or its command cannot be started, else 0.",
-		func(_ backend.Status, job schedule.Health) string { return truth(job.Failed()) }},
+		func(job lockJob) string { return truth(job.Failed()) }},
 	{"dlock_job_failed_repeatedly", "1 if two or more of the job's periods have failed within the last hour, else 0.",
-		func(_ backend.Status, job schedule.Health) string { return truth(job.FailsRepeatedly()) }},
+		func(job lockJob) string { return truth(job.FailsRepeatedly()) }},
 	{"dlock_job_missed", "1 if the job has missed a scheduled time or a whole period, else 0.",
-		func(_ backend.Status, job schedule.Health) string { return truth(job.Missed) }},
+		func(job lockJob) string { return truth(job.Missed) }},
 	{"dlock_job_last_start_seconds", "The job's last start, as a Unix time.",
-		func(_ backend.Status, job schedule.Health) string { return runStart(job.Last) }},
+		func(job lockJob) string { return runStart(job.Last) }},
 	{"dlock_job_last_success_start_seconds", "Start of the job's last run that returned 0, as a Unix time.",
-		func(_ backend.Status, job schedule.Health) string { return runStart(job.Success) }},
+		func(job lockJob) string { return runStart(job.Success) }},
 	{"dlock_job_last_refused_seconds", "When a busy lock last kept the job from starting in a period, as a Unix time.",
-		func(_ backend.Status, job schedule.Health) string { return runStart(job.Refused) }},
+		func(job lockJob) string { return runStart(job.Refused) }},
 	{"dlock_job_last_duration_seconds", "Duration of the job's last run that has ended, unless it crashed.",
-		func(_ backend.Status, job schedule.Health) string { return runDuration(job.Ended) }},
+		func(job lockJob) string { return runDuration(job.Ended) }},
 	{"dlock_job_last_exit_code", "Exit code of the job's last run that has ended, unless it crashed.",
-		func(_ backend.Status, job schedule.Health) string { return runExitCode(job.Ended) }},
+		func(job lockJob) string { return runExitCode(job.Ended) }},
 	{"dlock_job_next_due_seconds", "When the job may run again, as a Unix time.", dueAt},
 }
 
@@ -67,42 +68,30 @@ func (r Report) WritePrometheus(out io.Writer) error {
 	fmt.Fprintf(b, "dlock_up{%s} %s\n", service, truth(r.Err == nil))
 	labels := func(s backend.Status) string { return fmt.Sprintf(`%s,name="%s"`, service, labelValue(s.Name)) }
 	for _, m := range metrics {
-		f := family{out: b, name: m.name, help: m.help}
-		for _, s := range r.Locks {
-			f.write(labels(s), m.value(s))
-		}
+		m.write(b, r.Locks, labels)
 	}
-	jobs := make([][]schedule.Health, len(r.Locks))
+	var jobs []lockJob
 	for i, s := range r.Locks {
-		jobs[i] = periodicJobs(s)
-	}
-	for _, m := range jobMetrics {
-		f := family{out: b, name: m.name, help: m.help}
-		for i, s := range r.Locks {
-			for _, job := range jobs[i] {
-				f.write(fmt.Sprintf(`%s,period="%s"`, labels(s), labelValue(job.Period)), m.value(s, job))
-			}
+		for _, job := range periodicJobs(s) {
+			jobs = append(jobs, lockJob{&job, &r.Locks[i]})
 		}
+	}
+	jobLabels := func(job lockJob) string { return labels(*job.lock) + `,period="` + labelValue(job.Period) + `"` }
+	for _, m := range jobMetrics {
+		m.write(b, jobs, jobLabels)
 	}
 	return b.Flush()
 }
 
-// family writes the series of one metric, and its description before the first.
-type family struct {
-	out        io.Writer
-	name, help string
-	begun      bool
-}
-
-func (f *family) write(labels, value string) {
-	if value == "" {
-		return
+// write writes the series of the metric, and its description before the first.
+func (m metric[T]) write(out io.Writer, subjects []T, labels func(T) string) {
+	describe := sync.OnceFunc(func() { head(out, m.name, m.help) })
+	for _, subject := range subjects {
+		if value := m.value(subject); value != "" {
+			describe()
+			fmt.Fprintf(out, "%s{%s} %s\n", m.name, labels(subject), value)
+		}
 	}
-	if !f.begun {
-		head(f.out, f.name, f.help)
-		f.begun = true
-	}
-	fmt.Fprintf(f.out, "%s{%s} %s\n", f.name, labels, value)
 }
 
 func head(b io.Writer, name, help string) {
@@ -191,13 +180,13 @@ func successStart(s backend.Status) string {
 
 func nextDue(s backend.Status) string {
 	if jobs := periodicJobs(s); len(jobs) > 0 {
-		return dueAt(s, jobs[0])
+		return dueAt(lockJob{&jobs[0], &s})
 	}
 	return ""
 }
 
-func dueAt(s backend.Status, job schedule.Health) string {
-	return strconv.FormatInt(s.Period.Now.Add(job.In).Unix(), 10)
+func dueAt(job lockJob) string {
+	return strconv.FormatInt(job.lock.Period.Now.Add(job.In).Unix(), 10)
 }
 
 func unixTime(ago time.Duration) string { return strconv.FormatInt(time.Now().Add(-ago).Unix(), 10) }
