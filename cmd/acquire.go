@@ -116,7 +116,7 @@ func (o *acquireOptions) parse(flags flagSet, args []string) error {
 		return &exitError{code: exitUsage, msg: fmt.Sprintf("expected one lock name, got %d arguments", len(args)), hint: hint}
 	}
 	o.name = args[0]
-	if err := cmp.Or(checkName(o.name), o.parsePool(flags)); err != nil || !flags.Changed("token-file") {
+	if err := cmp.Or(backend.CheckName(o.name), o.parsePool(flags)); err != nil || !flags.Changed("token-file") {
 		return err
 	}
 	return tokenFile{o.tokenFile, o.name}.check()

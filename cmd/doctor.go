@@ -21,8 +21,7 @@ import (
 
 // doctorOptions are the flags of dlock doctor.
 type doctorOptions struct {
-	name   string // of the lock whose place is shown
-	named  bool   // the user has given the name
+	name   string // of the lock whose place is shown; may be empty
 	ttl    duration
 	strict bool
 	json   bool
@@ -44,7 +43,7 @@ from. Compare them on two hosts to see whether both use the same lock.
 ` + doctorExitCodes
 
 func newDoctorCmd(a *app) *cobra.Command {
-	o := &doctorOptions{name: "NAME", ttl: duration(locks.DefaultTTL)}
+	o := &doctorOptions{ttl: duration(locks.DefaultTTL)}
 	c := &cobra.Command{
 		Use:     "doctor [flags] [NAME]",
 		Short:   "Check your setup and suggest fixes",
@@ -54,13 +53,12 @@ func newDoctorCmd(a *app) *cobra.Command {
 		RunE: func(c *cobra.Command, args []string) error {
 			if len(args) > 0 {
 				o.name = args[0]
-				o.named = true
-			}
-			if backend.SchemeOf(o.name) != "" {
-				return usageError("expected the name of a lock; pass a URL with --backend")
-			}
-			if err := backend.CheckName(o.name); err != nil {
-				return err
+				if backend.SchemeOf(o.name) != "" {
+					return usageError("expected the name of a lock; pass a URL with --backend")
+				}
+				if err := backend.CheckName(o.name); err != nil {
+					return err
+				}
 			}
 			if err := a.settings.fromVariables("ttl"); err != nil {
 				return err
@@ -89,10 +87,7 @@ func (a *app) doctor(o *doctorOptions) error {
 	}
 	ctx, cancel := retry.WithBudget(untilSignal(), retry.QuerySilence)
 	defer cancel()
-	jobs := doctor.Options{TTL: ttl, Outage: limits.Outage}
-	if o.named {
-		jobs.Name = o.name
-	}
+	jobs := doctor.Options{TTL: ttl, Outage: limits.Outage, Name: o.name}
 	checks := append(doctor.Examine(ctx, b, jobs), checkVariables(os.Environ())...)
 	if t.File != "" {
 		checks = append(checks, doctor.CheckBackendFile(t.File, t.URL)...)
@@ -103,7 +98,7 @@ func (a *app) doctor(o *doctorOptions) error {
 	if a.ui.Quiet && !o.json && verdict(checks, o.strict) == nil {
 		return contradiction
 	}
-	place := backend.Locate(b, o.name)
+	place := backend.Locate(b, cmp.Or(o.name, "NAME"))
 	for i, l := range place {
 		if l.Source == "URL" && !limits.Implicit {
 			place[i].Source = "URL from " + t.Source

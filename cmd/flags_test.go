@@ -62,7 +62,7 @@ func TestRunFlags(t *testing.T) {
 		"-s j true":                           func(o *runOptions) { o.shared = true },
 		"-x j true":                           func(o *runOptions) { o.exclusive = true },
 		"-e j true":                           func(o *runOptions) { o.exclusive = true },
-		"--slots 3 j true":                    func(o *runOptions) { o.slots, o.slotsSet = 3, true },
+		"--slots 3 j true":                    func(o *runOptions) { o.slots = 3 },
 		"-E 0 j true":                         func(o *runOptions) { o.busyCode = 0 },
 		"--ttl 1h j true":                     func(o *runOptions) { o.ttl = duration(time.Hour) },
 		"--grace 0 j true":                    func(o *runOptions) { o.grace = 0 },
@@ -150,7 +150,7 @@ func TestOtherFlags(t *testing.T) {
 
 func TestMode(t *testing.T) {
 	for want, f := range map[string]lockFlags{
-		"exclusive": {}, "shared": {shared: true}, "slots 3": {slots: 3, slotsSet: true},
+		"exclusive": {}, "shared": {shared: true}, "slots 3": {slots: 3},
 	} {
 		if got := f.mode().String(); got != want {
 			t.Errorf("%+v: %s, want %s", f, got, want)
@@ -255,7 +255,7 @@ func TestUnsupportedRequests(t *testing.T) {
 	}{
 		{flags: lockFlags{ttl: minute}},
 		{flags: lockFlags{ttl: minute, shared: true}, want: "--shared does not work with the lock service redlock://"},
-		{flags: lockFlags{ttl: minute, slots: 2, slotsSet: true}, want: "--slots does not work with the lock service redlock://"},
+		{flags: lockFlags{ttl: minute, slots: 2}, want: "--slots does not work with the lock service redlock://"},
 		{flags: lockFlags{ttl: duration(24 * time.Hour)}, want: "must be between 1s and 1h, not 1d"},
 		{flags: lockFlags{ttl: minute}, detached: true, want: "dlock acquire does not work with this backend: the lock ends with its connection"},
 	} {

@@ -142,7 +142,7 @@ const notifyUsage = "usage: dlock inspect --check --notify URL, or --notify 'SHE
 // check validates the options.
 func (o *inspectOptions) check(flags flagSet) error {
 	for _, name := range o.names {
-		if err := checkName(name); err != nil {
+		if err := backend.CheckName(name); err != nil {
 			return err
 		}
 	}

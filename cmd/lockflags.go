@@ -2,7 +2,6 @@ package cmd
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"time"
 
@@ -23,8 +22,7 @@ type lockFlags struct {
 	sequence   sequenceFlag
 	shared     bool
 	exclusive  bool
-	slots      count
-	slotsSet   bool
+	slots      count // 0 without --slots or --pool
 	ttl        duration
 	busyCode   count
 	reason     string
@@ -71,7 +69,8 @@ func flockSpellings(_ flagSet, name string) pflag.NormalizedName {
 
 // check refuses contradictions, and names both flags.
 func (f *lockFlags) check(flags flagSet) error {
-	f.waitSet, f.slotsSet = flags.Changed("wait"), flags.Changed("slots")
+	f.waitSet = flags.Changed("wait")
+	slotsSet := flags.Changed("slots")
 	switch {
 	case f.noWait && f.waitSet:
 		return usageError("--no-wait and --wait cannot be combined")
@@ -79,11 +78,11 @@ func (f *lockFlags) check(flags flagSet) error {
 		return usageError("--max-waiters must be at least 1, not %d. To give up if the lock is busy, use --no-wait", f.maxWaiters)
 	case f.shared && f.exclusive:
 		return usageError("--shared and --exclusive cannot be combined")
-	case f.shared && f.slotsSet:
+	case f.shared && slotsSet:
 		return usageError("--shared and --slots cannot be combined")
-	case f.exclusive && f.slotsSet:
+	case f.exclusive && slotsSet:
 		return usageError("--exclusive and --slots cannot be combined")
-	case f.slotsSet && f.slots < 1:
+	case slotsSet && f.slots < 1:
 		return usageError("--slots must be at least 1, not %d", f.slots)
 	}
 	if f.waitSet && f.wait == 0 {
@@ -94,13 +93,13 @@ func (f *lockFlags) check(flags flagSet) error {
 		return usageError("--no-wait and --max-waiters cannot be combined")
 	case f.noWait && f.replace:
 		return usageError("--no-wait and --replace cannot be combined: the holder needs time to stop its command")
-	case f.replace && (f.shared || f.slotsSet):
+	case f.replace && (f.shared || slotsSet):
 		return usageError("--replace needs an exclusive lock, without --shared or --slots")
 	case f.supersede && f.replace:
 		return usageError("--supersede and --replace cannot be combined: the first waits for the holder, and the second stops it")
 	case f.supersede && f.noWait:
 		return usageError("--no-wait and --supersede cannot be combined: the newest run must wait for the holder")
-	case f.supersede && (f.shared || f.slotsSet):
+	case f.supersede && (f.shared || slotsSet):
 		return usageError("--supersede needs an exclusive lock, without --shared or --slots")
 	}
 	return cmp.Or(checkConflicts(flags, sequenceConflicts), checkExitCode("busy-exit-code", f.busyCode))
@@ -139,7 +138,7 @@ func (f *lockFlags) mode() backend.Mode {
 	switch {
 	case f.shared:
 		return backend.Mode{Kind: backend.Shared}
-	case f.slotsSet:
+	case f.slots > 0:
 		return backend.Mode{Kind: backend.Slots, N: int(f.slots)}
 	}
 	return backend.Mode{Kind: backend.Exclusive}
@@ -150,11 +149,3 @@ const defaultGrace = duration(locks.DefaultGrace)
 
 // graceLimit ends the help of --grace.
 const graceLimit = ". If the lock was lost, D is at most a third of the TTL ($DLOCK_GRACE)"
-
-// checkName refuses an invalid lock name.
-func checkName(name string) error {
-	if err := backend.CheckName(name); err != nil {
-		return &exitError{code: exitUsage, msg: fmt.Sprintf("%v", err)}
-	}
-	return nil
-}

@@ -56,7 +56,6 @@ func (o *jobOptions) usePool() error {
 		return usageError("--pool may have at most %d members, not %d", mostMembers, len(o.pool))
 	}
 	o.slots = count(len(o.pool))
-	o.slotsSet = true
 	return nil
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/internal/locks"
 	"github.com/dlock/dlock/internal/text"
 	"github.com/dlock/dlock/runner"
@@ -81,7 +82,7 @@ func (o *releaseOptions) parse(flags flagSet, args []string, s settings) error {
 		return usageError("--wait needs --force")
 	case o.force && len(args) == 1 && !flags.Changed("token-file"):
 		o.name = args[0]
-		return checkName(o.name)
+		return backend.CheckName(o.name)
 	}
 	return o.tokenFlags.parse("release", flags, args, s)
 }

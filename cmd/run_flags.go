@@ -156,7 +156,7 @@ func (o *runOptions) checkValues(flags flagSet) error {
 	switch {
 	case o.onLost != "kill" && o.onLost != "warn":
 		return usageError("invalid --on-lost %q: use kill or warn", o.onLost)
-	case o.oncePer.set() && (o.reentrant || o.shared || o.slotsSet):
+	case o.oncePer.set() && (o.reentrant || o.shared || o.slots > 0):
 		return usageError("%s needs its own exclusive lock, without --reentrant, --shared or --slots", o.oncePer.flag())
 	case flags.Changed("skipped-exit-code") && !o.oncePer.set():
 		return usageError("--skipped-exit-code needs --once-per or --cron. For a busy lock or a full queue, use --busy-exit-code")
@@ -169,7 +169,7 @@ func (o *runOptions) checkValues(flags flagSet) error {
 // checkDistinctNames refuses invalid names, and a run that would wait for itself.
 func checkDistinctNames(names []string) error {
 	for i, name := range names {
-		if err := checkName(name); err != nil {
+		if err := backend.CheckName(name); err != nil {
 			return err
 		}
 		if slices.Contains(names[:i], name) {

@@ -71,7 +71,7 @@ func (f *tokenFlags) parse(command string, flags flagSet, args []string, s setti
 	if want == 2 {
 		f.token.value = args[1]
 	}
-	if err := cmp.Or(checkName(f.name), f.token.read(flags, f.name, isOn(flags, "force"))); err != nil {
+	if err := cmp.Or(backend.CheckName(f.name), f.token.read(flags, f.name, isOn(flags, "force"))); err != nil {
 		return err
 	}
 	f.name = jobLockName(f.name, f.token.value)
