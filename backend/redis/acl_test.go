@@ -21,16 +21,23 @@ import (
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/redistest"
+	"github.com/dlock/dlock/backend/internal/rediscommon"
 )
 
 var scriptCommand = regexp.MustCompile(`redis\.call\('([a-z]+)'`)
+
+var allScripts = []*script{
+	&takeScript, &releaseScript, &renewScript, &withdrawScript, &attachScript, &revokeScript, &inspectScript, &forgetScript, &detachScript, &periodScript,
+}
+
+func sourceOf(s script) string { return rediscommon.Source(s().Hash()) }
 
 // scriptCommands lists every command that a script runs.
 func scriptCommands(t *testing.T) []string {
 	t.Helper()
 	commands := map[string]bool{"eval": true, "evalsha": true}
-	for _, s := range []func() script{takeScript, releaseScript, renewScript, withdrawScript, attachScript, revokeScript, inspectScript, forgetScript, detachScript, periodScript} {
-		for _, m := range scriptCommand.FindAllStringSubmatch(s().text, -1) {
+	for _, s := range allScripts {
+		for _, m := range scriptCommand.FindAllStringSubmatch(sourceOf(*s), -1) {
 			commands[m[1]] = true
 		}
 	}

@@ -58,7 +58,7 @@ func (h *hold) Detach(ctx context.Context, left time.Duration, ran *backend.Resu
 }
 
 // end runs the last script of this hold, and repeats it if necessary.
-func (h *hold) end(ctx context.Context, s func() script, args ...any) error {
+func (h *hold) end(ctx context.Context, s script, args ...any) error {
 	args = withBlock(h.unanswered, args...)
 	return contend.Release(ctx, func(ctx context.Context) error {
 		r, err := h.b.run(rediscommon.ForHolder(ctx, h.grant.Token), s, h.keys, args...)

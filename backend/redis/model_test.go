@@ -101,16 +101,18 @@ func TestTheModelFindsWrongScripts(t *testing.T) {
 		"a failed run hides the last success":   {"if success(other) > success(run)", "if false"},
 		"a fast release hides the last success": {"string.find(ARGV[2], ':0 ', 1, true)", "true"},
 	} {
-		if !strings.Contains(takeScript().text+releaseScript().text, m.old) {
+		if !strings.Contains(sourceOf(takeScript)+sourceOf(releaseScript), m.old) {
 			t.Fatalf("%s: no script contains %q", what, m.old)
 		}
 		if !slices.Contains(always, what) && os.Getenv("DLOCK_FULL") == "" {
 			continue
 		}
 		t.Run(what, func(t *testing.T) {
-			editScript = func(text string) string { return strings.Replace(text, m.old, m.new, 1) }
-			defer func() { editScript = nil; loadScripts() }()
-			loadScripts()
+			for _, s := range allScripts {
+				right, wrong := *s, redis.NewScript(strings.Replace(sourceOf(*s), m.old, m.new, 1))
+				*s = func() *redis.Script { return wrong }
+				defer func() { *s = right }()
+			}
 			for seed := range uint64(20) {
 				if runHistories(t, server.Addr(), seed, 24, 8, new(stats)) != "" {
 					return
@@ -232,7 +234,7 @@ func (h *history) ms(from, to int) time.Duration {
 }
 
 // call runs a script and returns its reply and the server's time, at which it ran.
-func (h *history) call(s func() script, token string, args ...any) (reply, record.Time, uint64) {
+func (h *history) call(s script, token string, args ...any) (reply, record.Time, uint64) {
 	k, _ := h.b.keys(h.name, token)
 	sent := boottime.Now()
 	r, err := h.b.run(h.t.Context(), s, k, args...)

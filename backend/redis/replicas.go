@@ -13,14 +13,14 @@ import (
 
 // runReplicated runs a script, and waits until Options.Replicas replicas have what it wrote. If there are fewer, it
 // returns an error and the reply.
-func (b *Backend) runReplicated(ctx context.Context, s func() script, k lockKeys, args ...any) (reply, error) {
+func (b *Backend) runReplicated(ctx context.Context, s script, k lockKeys, args ...any) (reply, error) {
 	if b.opts.Replicas == 0 {
 		return b.run(ctx, s, k, args...)
 	}
 	return b.confirmed(ctx, func() (reply, error) { return b.evalReplicated(ctx, s, k, args...) })
 }
 
-func (b *Backend) evalReplicated(ctx context.Context, s func() script, k lockKeys, args ...any) (reply, error) {
+func (b *Backend) evalReplicated(ctx context.Context, s script, k lockKeys, args ...any) (reply, error) {
 	args = b.firstArgs(args)
 	type replies struct{ eval, wait *redis.Cmd }
 	got, err := call(ctx, b, func(ctx context.Context, _ redis.UniversalClient) (replies, error) {
@@ -28,11 +28,11 @@ func (b *Backend) evalReplicated(ctx context.Context, s func() script, k lockKey
 		if err != nil {
 			return replies{}, err
 		}
-		eval, wait, err := b.pipe(ctx, node, func(p redis.Pipeliner) *redis.Cmd { return p.EvalSha(ctx, s().hash, k, args...) })
+		eval, wait, err := b.pipe(ctx, node, func(p redis.Pipeliner) *redis.Cmd { return s().EvalSha(ctx, p, k, args...) })
 		if isUnknownScript(eval.Err()) {
-			eval, wait, err = b.pipe(ctx, node, func(p redis.Pipeliner) *redis.Cmd { return p.Eval(ctx, s().text, k, args...) })
+			eval, wait, err = b.pipe(ctx, node, func(p redis.Pipeliner) *redis.Cmd { return s().Eval(ctx, p, k, args...) })
 		}
-		return replies{eval, wait}, b.withCommand(ctx, s(), k, cmp.Or(err, eval.Err()))
+		return replies{eval, wait}, b.withCommand(ctx, s, k, cmp.Or(err, eval.Err()))
 	})
 	if err != nil {
 		return nil, err

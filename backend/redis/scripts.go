@@ -6,7 +6,6 @@ import (
 	"errors"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/redis/go-redis/v9"
 
@@ -18,60 +17,34 @@ import (
 var luaFiles embed.FS
 
 // script is one atomic operation.
-type script struct {
-	text string
-	hash string
-}
+type script = func() *redis.Script
 
-// editScript lets a test change the text of the scripts.
-var editScript func(string) string
-
-// newScript joins files of the directory lua, whose names are separated by blanks.
-func newScript(files string) func() script {
-	return sync.OnceValue(func() script {
-		text := rediscommon.Lua(luaFiles, strings.Fields(files)...)
-		if editScript != nil {
-			text = editScript(text)
-		}
-		return script{text: text, hash: rediscommon.Register(text)}
-	})
-}
+const commonLua = " state runs format1 rules queue "
 
 var (
-	takeScript, releaseScript, renewScript, withdrawScript, detachScript  func() script
-	attachScript, revokeScript, inspectScript, forgetScript, periodScript func() script
+	takeScript     = rediscommon.NewScript(luaFiles, "take"+commonLua+"vanished take_busy")
+	releaseScript  = rediscommon.NewScript(luaFiles, "release"+commonLua+"release_busy")
+	renewScript    = rediscommon.NewScript(luaFiles, commonLua+"renew")
+	withdrawScript = rediscommon.NewScript(luaFiles, commonLua+"withdraw")
+	detachScript   = rediscommon.NewScript(luaFiles, commonLua+"detach")
+	attachScript   = rediscommon.NewScript(luaFiles, commonLua+"attach")
+	revokeScript   = rediscommon.NewScript(luaFiles, commonLua+"revoke")
+	inspectScript  = rediscommon.NewScript(luaFiles, commonLua+"inspect")
+	forgetScript   = rediscommon.NewScript(luaFiles, commonLua+"forget")
+	periodScript   = rediscommon.NewScript(luaFiles, "state period")
 )
 
-func init() { loadScripts() }
-
-func loadScripts() {
-	const common = " state runs format1 rules queue "
-	takeScript = newScript("take" + common + "vanished take_busy")
-	releaseScript = newScript("release" + common + "release_busy")
-	renewScript = newScript(common + "renew")
-	withdrawScript = newScript(common + "withdraw")
-	detachScript = newScript(common + "detach")
-	attachScript = newScript(common + "attach")
-	revokeScript = newScript(common + "revoke")
-	inspectScript = newScript(common + "inspect")
-	forgetScript = newScript(common + "forget")
-	periodScript = newScript("state period")
-}
-
 // run runs a script once. If its answer may not count, it returns the answer with an error.
-func (b *Backend) run(ctx context.Context, s func() script, k lockKeys, args ...any) (reply, error) {
+func (b *Backend) run(ctx context.Context, s script, k lockKeys, args ...any) (reply, error) {
 	return b.confirmed(ctx, func() (reply, error) { return b.eval(ctx, s, k, args...) })
 }
 
 // eval is run without asking the sentinels.
-func (b *Backend) eval(ctx context.Context, s func() script, k lockKeys, args ...any) (reply, error) {
+func (b *Backend) eval(ctx context.Context, s script, k lockKeys, args ...any) (reply, error) {
 	args = b.firstArgs(args)
 	v, err := call(ctx, b, func(ctx context.Context, client redis.UniversalClient) (any, error) {
-		v, err := client.EvalSha(ctx, s().hash, k, args...).Result()
-		if isUnknownScript(err) {
-			v, err = client.Eval(ctx, s().text, k, args...).Result()
-		}
-		return v, b.withCommand(ctx, s(), k, err)
+		v, err := s().Run(ctx, client, k, args...).Result()
+		return v, b.withCommand(ctx, s, k, err)
 	})
 	if err != nil {
 		return nil, err
@@ -84,11 +57,11 @@ func isUnknownScript(err error) bool { return err != nil && redis.HasErrorPrefix
 // withCommand replaces an error that only says that the user lacks some command of a script by one that names the
 // command. This is necessary if the rights changed after the first script.
 func (b *Backend) withCommand(ctx context.Context, s script, k lockKeys, err error) error {
-	err = rediscommon.NameCommand(s.hash, err)
+	err = rediscommon.NameCommand(s().Hash(), err)
 	if err == nil || !fromScript(rediscommon.OwnWords(err)) || !errors.Is(b.translate(err), backend.ErrDenied) {
 		return err
 	}
-	if named := b.client().Eval(ctx, attachScript().text, k, "", "!").Err(); redis.HasErrorPrefix(named, "NOPERM") {
+	if named := attachScript().Eval(ctx, b.client(), k, "", "!").Err(); redis.HasErrorPrefix(named, "NOPERM") {
 		return named
 	}
 	return err
@@ -111,9 +84,9 @@ type answer struct {
 
 // runEach runs a script that changes nothing for each of the locks, in one round trip. It returns an error if
 // the server does not work. Other errors belong to one lock, and are in its answer.
-func (b *Backend) runEach(ctx context.Context, s func() script, locks []lockKeys) ([]answer, error) {
+func (b *Backend) runEach(ctx context.Context, s script, locks []lockKeys) ([]answer, error) {
 	cmds, err := call(ctx, b, func(ctx context.Context, client redis.UniversalClient) ([]*redis.Cmd, error) {
-		return evalEach(ctx, client, s(), locks)
+		return evalEach(ctx, client, s, locks)
 	})
 	if err != nil {
 		return nil, err
@@ -121,7 +94,7 @@ func (b *Backend) runEach(ctx context.Context, s func() script, locks []lockKeys
 	answers := make([]answer, len(cmds))
 	for i, c := range cmds {
 		a := &answers[i]
-		if err := rediscommon.NameCommand(s().hash, c.Err()); err == nil {
+		if err := rediscommon.NameCommand(s().Hash(), c.Err()); err == nil {
 			a.reply, a.err = parse(c.Val())
 		} else if a.err = b.translate(err); backend.Retryable(a.err) && !strings.Contains(rediscommon.OwnWords(err), "user_script") {
 			return nil, a.err
@@ -139,9 +112,9 @@ func evalEach(ctx context.Context, client redis.Cmdable, s script, locks []lockK
 			switch {
 			case c != nil && !isUnknownScript(c.Err()):
 			case c != nil && p.Len() == 0:
-				cmds[i] = p.Eval(ctx, s.text, locks[i])
+				cmds[i] = s().Eval(ctx, p, locks[i])
 			default:
-				cmds[i] = p.EvalSha(ctx, s.hash, locks[i])
+				cmds[i] = s().EvalSha(ctx, p, locks[i])
 			}
 		}
 		if p.Len() == 0 {

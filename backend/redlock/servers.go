@@ -9,8 +9,6 @@ import (
 	"strings"
 	"sync"
 
-	goredis "github.com/redis/go-redis/v9"
-
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/internal/rediscommon"
 	"github.com/dlock/dlock/backend/redis"
@@ -20,11 +18,7 @@ import (
 //go:embed lua/*.lua
 var luaFiles embed.FS
 
-var lockScript = sync.OnceValue(func() *goredis.Script {
-	text := rediscommon.Lua(luaFiles, "state", "leases", "take", "period", "lock")
-	rediscommon.Register(text)
-	return goredis.NewScript(text)
-})
+var lockScript = rediscommon.NewScript(luaFiles, "state leases take period lock")
 
 // server is one of the Redis servers.
 type server struct {

@@ -3,13 +3,9 @@
 package rediscommon
 
 import (
-	"embed"
-	"encoding/json"
 	"fmt"
 	"strings"
 	"time"
-
-	"github.com/dlock/dlock/internal/limited"
 )
 
 // Format is the version of the hash that Redis and Redlock store beside a lock.
@@ -29,25 +25,6 @@ func SideKey(meta, suffix string) string { return strings.TrimSuffix(meta, "m") 
 
 // PeriodKey returns the key for the period of a lock. No release accepts a lock name with ":d:" at this place.
 func PeriodKey(meta string) string { return SideKey(meta, "d:period") }
-
-// Lua joins the named files of the directory lua to a script. Its first lines declare the constants of this package.
-//
-// Scripts run in Lua 5.1 and, on some compatible servers, in Lua 5.4. There, unpack is in table, math.min and math.max do
-// not convert strings, and a float becomes "1.0" in a string.
-func Lua(files embed.FS, names ...string) string {
-	owner, _ := json.Marshal(PlaceholderOwner) // cannot fail
-	text := fmt.Sprintf("local FORMAT, MAX_TOKEN, MAX_RECORD, WITNESS_TTL = %d, %d, %d, %d\nlocal PLACEHOLDER, PLACEHOLDER_OWNER = %q, %q\n"+
-		"local unpack = table.unpack or unpack\n",
-		Format, MaxToken, limited.Record, WitnessTTL.Milliseconds(), Placeholder, owner)
-	for _, name := range names {
-		part, err := files.ReadFile("lua/" + name + ".lua")
-		if err != nil {
-			panic(err) // the file is part of the program
-		}
-		text += string(part)
-	}
-	return text
-}
 
 // Millis returns a lease in milliseconds, rounded up.
 func Millis(d time.Duration) int64 { return (d + time.Millisecond - 1).Milliseconds() }
