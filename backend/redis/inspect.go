@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/redis/go-redis/v9"
@@ -16,34 +17,19 @@ import (
 // Inspect returns the state of locks. Without names it uses the index, which lists the locks of the last month.
 // A cluster has no index, so Inspect searches all its masters.
 func (b *Backend) Inspect(ctx context.Context, names ...string) ([]backend.Status, error) {
-	all := len(names) == 0
-	if all {
-		var err error
-		if names, err = b.names(ctx); err != nil {
-			return nil, err
-		}
-	}
-	list := make([]backend.Status, 0, len(names))
-	for some := range slices.Chunk(names, batch) {
-		statuses, err := b.inspect(ctx, some)
-		if err != nil {
-			return nil, err
-		}
-		for _, s := range statuses {
-			if !all && s.Err != nil && !unreadable(s.Err) {
+	return rediscommon.Inspect(ctx, names, b.names, func(ctx context.Context, some []string) ([]backend.Status, error) {
+		list, err := b.inspect(ctx, some)
+		for _, s := range list {
+			if len(names) > 0 && s.Err != nil && !unreadable(s.Err) {
 				return nil, s.Err
 			}
-			if !all || s.Listed() {
-				list = append(list, s)
-			}
 		}
-	}
-	return list, nil
+		return list, err
+	})
 }
 
-// batch is the number of locks in one round trip.
-const batch = 200
-
+// inspect reads locks in one round trip. It returns an error if the server does not work. Other errors belong to one lock,
+// and are in its status.
 func (b *Backend) inspect(ctx context.Context, names []string) (list []backend.Status, err error) {
 	locks := make([]lockKeys, len(names))
 	for i, name := range names {
@@ -51,15 +37,27 @@ func (b *Backend) inspect(ctx context.Context, names []string) (list []backend.S
 			return nil, err
 		}
 	}
-	answers, err := b.runEach(ctx, inspectScript, locks)
-	for i, a := range answers {
-		s := backend.Status{Name: names[i], Err: a.err}
-		if a.err == nil {
-			s = status(names[i], locks[i][keyLock], a.reply)
+	cmds, err := call(ctx, b, func(ctx context.Context, client redis.UniversalClient) ([]*redis.Cmd, error) {
+		return evalEach(ctx, client, inspectScript, locks)
+	})
+	if err != nil {
+		return nil, err
+	}
+	for i, c := range cmds {
+		s := backend.Status{Name: names[i]}
+		if err := rediscommon.NameCommand(inspectScript().Hash(), c.Err()); err != nil {
+			s.Err = b.translate(err)
+			if backend.Retryable(s.Err) && !strings.Contains(rediscommon.OwnWords(err), "user_script") {
+				return nil, s.Err
+			}
+		} else if r, err := parse(c.Val()); err != nil {
+			s.Err = err
+		} else {
+			s = status(names[i], locks[i][keyLock], r)
 		}
 		list = append(list, s)
 	}
-	return list, err
+	return list, nil
 }
 
 // unreadable reports whether the server works, but the keys of a lock hold something else.

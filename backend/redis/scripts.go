@@ -5,7 +5,6 @@ import (
 	"embed"
 	"errors"
 	"slices"
-	"strings"
 
 	"github.com/redis/go-redis/v9"
 
@@ -76,34 +75,8 @@ func (b *Backend) firstArgs(args []any) []any {
 	return append(slices.Clip(args), "!")
 }
 
-// answer is the answer to one of several requests.
-type answer struct {
-	reply reply
-	err   error
-}
-
-// runEach runs a script that changes nothing for each of the locks, in one round trip. It returns an error if
-// the server does not work. Other errors belong to one lock, and are in its answer.
-func (b *Backend) runEach(ctx context.Context, s script, locks []lockKeys) ([]answer, error) {
-	cmds, err := call(ctx, b, func(ctx context.Context, client redis.UniversalClient) ([]*redis.Cmd, error) {
-		return evalEach(ctx, client, s, locks)
-	})
-	if err != nil {
-		return nil, err
-	}
-	answers := make([]answer, len(cmds))
-	for i, c := range cmds {
-		a := &answers[i]
-		if err := rediscommon.NameCommand(s().Hash(), c.Err()); err == nil {
-			a.reply, a.err = parse(c.Val())
-		} else if a.err = b.translate(err); backend.Retryable(a.err) && !strings.Contains(rediscommon.OwnWords(err), "user_script") {
-			return nil, a.err
-		}
-	}
-	return answers, nil
-}
-
-// evalEach sends the text of the script only once to each server that does not know it.
+// evalEach runs a script that changes nothing for each of the locks. It sends the text of the script only once to each server
+// that does not know it.
 func evalEach(ctx context.Context, client redis.Cmdable, s script, locks []lockKeys) ([]*redis.Cmd, error) {
 	cmds := make([]*redis.Cmd, len(locks))
 	for {

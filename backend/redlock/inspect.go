@@ -13,9 +13,6 @@ import (
 	"github.com/dlock/dlock/backend/redis"
 )
 
-// batch is the number of locks that one request inspects.
-const batch = 200
-
 // views asks a server about several locks, and returns one answer for each.
 func (s *server) views(ctx context.Context, keys []string) (redis.Reply, error) {
 	reply, err := s.run(ctx, keys, "view")
@@ -38,32 +35,23 @@ func (c client) states(ctx context.Context, late time.Duration) ([]state, error)
 
 // Inspect returns the state of locks as a majority of the servers knows it. Without names, it returns
 // all listed locks.
-func (b *Backend) Inspect(ctx context.Context, names ...string) (list []backend.Status, err error) {
-	listed := len(names) == 0
-	if listed {
-		known, err := agreed(b, ask(ctx, b, reportLimit, func(ctx context.Context, s *server) ([]string, error) {
-			return s.Names(ctx)
-		}))
-		if err != nil {
-			return nil, err
-		}
-		names = slices.Compact(slices.Sorted(slices.Values(slices.Concat(known...))))
-	}
+func (b *Backend) Inspect(ctx context.Context, names ...string) ([]backend.Status, error) {
 	late := reportLimit
-	for some := range slices.Chunk(names, batch) {
-		statuses, err := b.inspect(ctx, some, late)
-		if err != nil {
-			return nil, err
-		}
-		list = append(list, statuses...)
-		if statuses[0].ServiceProblem != "" { // a silent server must not delay each batch
+	return rediscommon.Inspect(ctx, names, b.names, func(ctx context.Context, some []string) ([]backend.Status, error) {
+		list, err := b.inspect(ctx, some, late)
+		if err == nil && list[0].ServiceProblem != "" { // a silent server must not delay each batch
 			late = lateLimit
 		}
-	}
-	if listed {
-		list = slices.DeleteFunc(list, func(s backend.Status) bool { return !s.Listed() })
-	}
-	return list, nil
+		return list, err
+	})
+}
+
+// names returns the sorted names of the locks that any server remembers.
+func (b *Backend) names(ctx context.Context) ([]string, error) {
+	known, err := agreed(b, ask(ctx, b, reportLimit, func(ctx context.Context, s *server) ([]string, error) {
+		return s.Names(ctx)
+	}))
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(known...)))), err
 }
 
 func (b *Backend) inspect(ctx context.Context, names []string, late time.Duration) (list []backend.Status, err error) {
