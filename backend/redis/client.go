@@ -58,7 +58,7 @@ func (b *Backend) connect(opts Options) *connection {
 	o := opts.single()
 	o.OnConnect = onConnect
 	c.client = c.dialer.newClient(o)
-	c.client.AddHook(&b.role)
+	c.client.AddHook(afterCommand(b.role.readHello))
 	return c
 }
 
@@ -101,13 +101,25 @@ func (d *dialer) newClient(o *redis.Options) *redis.Client {
 	o.PoolSize, o.MaxIdleConns, o.PipelinePoolSize = poolSize, holderTurns+otherTurns, -1
 	c := redis.NewClient(o)
 	c.AddHook(exchangeHook{d, o.Addr})
-	c.AddHook(fullServer{})
+	c.AddHook(afterCommand(explainFullServer))
 	return c
 }
 
-// fullServer keeps the error of a server that has too many clients. If a server refuses HELLO, go-redis assumes an old
-// server, and continues. It then reports only that the connection is closed.
-type fullServer struct{}
+// afterCommand is a hook that gets each command outside of a pipeline with its error, and may replace that error.
+type afterCommand func(redis.Cmder, error) error
+
+// ProcessHook calls f.
+func (f afterCommand) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
+	return func(ctx context.Context, cmd redis.Cmder) error { return f(cmd, next(ctx, cmd)) }
+}
+
+// DialHook changes nothing.
+func (afterCommand) DialHook(next redis.DialHook) redis.DialHook { return next }
+
+// ProcessPipelineHook changes nothing.
+func (afterCommand) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
+	return next
+}
 
 // tooManyClients begins the refusal. A cluster node ends it in other words than a single server.
 const tooManyClients = "max number of clients"
@@ -115,32 +127,22 @@ const tooManyClients = "max number of clients"
 // errTooManyClients is not a redis.Error, so go-redis reports it instead of continuing.
 var errTooManyClients = errors.New("too many clients: raise maxclients, or find out who keeps connections open")
 
-// ProcessHook replaces the error.
-func (fullServer) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
-	return func(ctx context.Context, cmd redis.Cmder) error {
-		err := next(ctx, cmd)
-		switch {
-		case err == nil:
-			return nil
-		case redis.HasErrorPrefix(err, tooManyClients):
-			err = errTooManyClients
-		case cmd.Name() == "hello" && (errors.Is(err, syscall.EPIPE) || errors.Is(err, syscall.ECONNRESET)):
-			// Then the answer may be lost.
-			err = fmt.Errorf("%w: the server closes new connections, so it may have too many clients", err)
-		default:
-			return err
-		}
-		cmd.SetErr(err)
+// explainFullServer keeps the error of a server that has too many clients. If a server refuses HELLO, go-redis assumes an old
+// server, and continues. It then reports only that the connection is closed.
+func explainFullServer(cmd redis.Cmder, err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case redis.HasErrorPrefix(err, tooManyClients):
+		err = errTooManyClients
+	case cmd.Name() == "hello" && (errors.Is(err, syscall.EPIPE) || errors.Is(err, syscall.ECONNRESET)):
+		// Then the answer may be lost.
+		err = fmt.Errorf("%w: the server closes new connections, so it may have too many clients", err)
+	default:
 		return err
 	}
-}
-
-// DialHook changes nothing.
-func (fullServer) DialHook(next redis.DialHook) redis.DialHook { return next }
-
-// ProcessPipelineHook changes nothing.
-func (fullServer) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
-	return next
+	cmd.SetErr(err)
+	return err
 }
 
 // single returns the options for one server, or for the master that the dialer gets from sentinels.

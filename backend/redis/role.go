@@ -12,24 +12,13 @@ import (
 // role is what a single server said about itself in its last answer to HELLO, which each new connection sends.
 type role struct{ replica, sentinel atomic.Bool }
 
-// ProcessHook reads the answers to HELLO.
-func (r *role) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
-	return func(ctx context.Context, cmd redis.Cmder) error {
-		err := next(ctx, cmd)
-		if hello, ok := cmd.(*redis.MapStringInterfaceCmd); ok && err == nil && cmd.Name() == "hello" {
-			r.replica.Store(hello.Val()["role"] == "replica")
-			r.sentinel.Store(hello.Val()["mode"] == "sentinel")
-		}
-		return err
+// readHello notes the answer if cmd is a HELLO. It returns err.
+func (r *role) readHello(cmd redis.Cmder, err error) error {
+	if hello, ok := cmd.(*redis.MapStringInterfaceCmd); ok && err == nil && cmd.Name() == "hello" {
+		r.replica.Store(hello.Val()["role"] == "replica")
+		r.sentinel.Store(hello.Val()["mode"] == "sentinel")
 	}
-}
-
-// DialHook changes nothing.
-func (*role) DialHook(next redis.DialHook) redis.DialHook { return next }
-
-// ProcessPipelineHook changes nothing.
-func (*role) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
-	return next
+	return err
 }
 
 // refuseReplica returns an error if a replica has answered. With replica-read-only no, it accepts writes that its
