@@ -7,7 +7,6 @@ import (
 	"net"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -19,18 +18,13 @@ import (
 var _ backend.Checker = (*Backend)(nil)
 
 // Check looks at the server, or at each master of a cluster.
-func (b *Backend) Check(ctx context.Context, ttl time.Duration) (checks []backend.Check) {
+func (b *Backend) Check(ctx context.Context, ttl time.Duration) []backend.Check {
 	c, ok := b.client().(*redis.ClusterClient)
 	if !ok {
 		return append(b.checkNode(ctx, b.client(), ""), b.checkSentinels(ctx, ttl)...)
 	}
-	var mu sync.Mutex
-	err := c.ForEachMaster(ctx, func(ctx context.Context, node *redis.Client) error {
-		found := b.checkNode(ctx, node, node.Options().Addr+": ")
-		mu.Lock()
-		defer mu.Unlock()
-		checks = append(checks, found...)
-		return nil
+	checks, err := fromMasters(ctx, c, func(ctx context.Context, node *redis.Client) ([]backend.Check, error) {
+		return b.checkNode(ctx, node, node.Options().Addr+": "), nil
 	})
 	if err != nil {
 		checks = append(checks, backend.Problem("cluster", backend.Fail, "look at its nodes", "%v", b.translate(err)))

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"syscall"
 	"time"
 
@@ -79,6 +80,27 @@ func (c *connection) reloadSlots() {
 	if cluster, ok := c.client.(*redis.ClusterClient); ok {
 		cluster.ReloadState(context.Background())
 	}
+}
+
+// masterOf returns the client of the server that has a key, or on which scripts publish to a channel.
+func (c *connection) masterOf(ctx context.Context, key string) (*redis.Client, error) {
+	if cluster, ok := c.client.(*redis.ClusterClient); ok {
+		return cluster.MasterForKey(ctx, key)
+	}
+	return c.client.(*redis.Client), nil
+}
+
+// fromMasters calls read for all masters of a cluster at once, and joins the results.
+func fromMasters[T any](ctx context.Context, c *redis.ClusterClient, read func(context.Context, *redis.Client) ([]T, error)) (all []T, err error) {
+	var mu sync.Mutex
+	err = c.ForEachMaster(ctx, func(ctx context.Context, node *redis.Client) error {
+		found, err := read(ctx, node)
+		mu.Lock()
+		defer mu.Unlock()
+		all = append(all, found...)
+		return err
+	})
+	return all, err
 }
 
 func (c *connection) close() error {

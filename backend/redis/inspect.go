@@ -6,7 +6,6 @@ import (
 	"errors"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/redis/go-redis/v9"
 
@@ -87,10 +86,10 @@ func status(name, key string, r reply) backend.Status {
 func (b *Backend) names(ctx context.Context) ([]string, error) {
 	found, err := call(ctx, b, func(ctx context.Context, client redis.UniversalClient) ([]string, error) {
 		if c, ok := client.(*redis.ClusterClient); ok {
-			return b.scanCluster(ctx, c)
+			return fromMasters(ctx, c, b.scan)
 		}
 		if b.opts.noIndex {
-			return b.scan(ctx, client)
+			return b.scan(ctx, client.(*redis.Client))
 		}
 		return client.ZRange(ctx, b.index, 0, -1).Result()
 	})
@@ -105,21 +104,8 @@ func (b *Backend) names(ctx context.Context) ([]string, error) {
 	return slices.Compact(found), nil
 }
 
-// scanCluster searches all masters of a cluster for locks.
-func (b *Backend) scanCluster(ctx context.Context, c *redis.ClusterClient) (names []string, err error) {
-	var mu sync.Mutex
-	err = c.ForEachMaster(ctx, func(ctx context.Context, node *redis.Client) error {
-		found, err := b.scan(ctx, node)
-		mu.Lock()
-		defer mu.Unlock()
-		names = append(names, found...)
-		return err
-	})
-	return names, err
-}
-
 // scan searches one server for locks.
-func (b *Backend) scan(ctx context.Context, node redis.Cmdable) (names []string, err error) {
+func (b *Backend) scan(ctx context.Context, node *redis.Client) (names []string, err error) {
 	keys := node.ScanType(ctx, 0, b.statePattern(), 1000, "hash").Iterator()
 	for key := range keys.Vals(ctx) {
 		if name, ok := b.nameOf(key); ok {

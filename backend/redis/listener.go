@@ -71,12 +71,12 @@ func (ls *listeners) subscribe(channel string) *subscription {
 	s := &subscription{messages: make(chan string, backlog), from: ls}
 	s.life, s.end = context.WithCancelCause(context.Background())
 	go func() {
-		node, err := ls.nodeOf(s.life, channel)
+		node, err := ls.conn.masterOf(s.life, channel)
 		if err != nil {
 			s.end(ls.translate(err))
 			return
 		}
-		l := ls.join(node, channel, s)
+		l := ls.join(node.Options().Addr, channel, s)
 		select {
 		case <-l.life.Done():
 			s.end(context.Cause(l.life))
@@ -85,19 +85,6 @@ func (ls *listeners) subscribe(channel string) *subscription {
 		}
 	}()
 	return s
-}
-
-// nodeOf returns the node of a cluster on which scripts publish to a channel, or "" without a cluster.
-func (ls *listeners) nodeOf(ctx context.Context, channel string) (string, error) {
-	c, ok := ls.conn.client.(*redis.ClusterClient)
-	if !ok {
-		return "", nil
-	}
-	node, err := c.MasterForKey(ctx, channel)
-	if err != nil {
-		return "", err
-	}
-	return node.Options().Addr, nil
 }
 
 func (ls *listeners) join(node, channel string, s *subscription) *listener {

@@ -24,7 +24,7 @@ func (b *Backend) evalReplicated(ctx context.Context, s script, k lockKeys, args
 	args = b.firstArgs(args)
 	type replies struct{ eval, wait *redis.Cmd }
 	got, err := call(ctx, b, func(ctx context.Context, _ redis.UniversalClient) (replies, error) {
-		node, err := b.nodeOf(ctx, k)
+		node, err := b.conn.Load().masterOf(ctx, k[keyLock])
 		if err != nil {
 			return replies{}, err
 		}
@@ -58,11 +58,3 @@ func (b *Backend) pipe(ctx context.Context, node redis.Cmdable, eval func(redis.
 
 // replicaLimit is the time that replicas have to acknowledge a write.
 const replicaLimit = 500 * time.Millisecond
-
-// nodeOf returns the client of the server that has the keys.
-func (b *Backend) nodeOf(ctx context.Context, k lockKeys) (redis.Cmdable, error) {
-	if c, ok := b.client().(*redis.ClusterClient); ok {
-		return c.MasterForKey(ctx, k[keyLock])
-	}
-	return b.client(), nil
-}
