@@ -67,36 +67,13 @@ func (b *Backend) newAcquisition(req backend.Request) (*acquisition, error) {
 	if err != nil {
 		return nil, err
 	}
-	owner, err := b.ownerText(req.Owner)
-	if err != nil {
-		return nil, err
-	}
+	owner, _ := json.Marshal(struct { // cannot fail
+		backend.Owner
+		Tracked bool `json:"tracked"` // for backend.LastRun after a crash
+	}{req.Owner, true})
 	text := modeText(req.Mode) + " " + strconv.FormatInt(req.TTL.Milliseconds(), 10) + " " + string(req.Owner.Kind) + " " +
-		url.PathEscape(req.Owner.Host) + " " + owner
+		url.PathEscape(req.Owner.Host) + " " + string(owner)
 	return &acquisition{b: b, req: req, keys: k, text: text}, nil
-}
-
-// ownerText is an owner as JSON.
-type ownerText struct {
-	owner backend.Owner
-	text  string
-}
-
-// ownerText returns an owner as JSON. It remembers the last one, since most processes always send the same.
-func (b *Backend) ownerText(owner backend.Owner) (string, error) {
-	last := b.owner.Load()
-	if last == nil || last.owner != owner {
-		text, err := json.Marshal(struct {
-			backend.Owner
-			Tracked bool `json:"tracked"` // for backend.LastRun after a crash
-		}{owner, true})
-		if err != nil {
-			return "", fmt.Errorf("owner: %w", err)
-		}
-		last = &ownerText{owner, string(text)}
-		b.owner.Store(last)
-	}
-	return last.text, nil
 }
 
 // Try asks for the lock once. After the first Wait, it also joins the queue.

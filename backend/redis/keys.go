@@ -115,9 +115,6 @@ var globSpecial = strings.NewReplacer(`*`, `\*`, `?`, `\?`, `[`, `\[`, `]`, `\]`
 
 // escape replaces the braces in a name, which would end the hash tag or begin another one.
 func escape(s string) string {
-	if !strings.ContainsAny(s, "{}%") {
-		return s
-	}
 	return backend.Escape(s, func(_ int, c byte) bool { return c != '{' && c != '}' })
 }
 

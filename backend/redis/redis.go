@@ -30,7 +30,6 @@ type Backend struct {
 	opts          Options
 	limits        backend.Limits
 	index         string // the key that lists the locks
-	owner         atomic.Pointer[ownerText]
 	conn          atomic.Pointer[connection]
 	reloader      backend.Reloader[Options]
 	clock         func() boottime.Instant
