@@ -24,12 +24,7 @@ func (b *Backend) refresh() {
 	next := old.opts
 	next.Username, next.Password, next.TLS = opts.Username, opts.Password, opts.TLS
 	next.SentinelUsername, next.SentinelPassword = opts.SentinelUsername, opts.SentinelPassword
-	b.replace(old, next)
-}
-
-// replace closes a client, and its connections, and continues with a new one.
-func (b *Backend) replace(old *connection, opts Options) {
-	if c := b.connect(opts); b.conn.CompareAndSwap(old, c) {
+	if b.conn.CompareAndSwap(old, b.connect(next)) {
 		old.close()
 	}
 }

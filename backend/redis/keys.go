@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/backend/internal/rediscommon"
 )
 
 // lockKeys are the keys of one lock, in the order of lua/state.lua. All but the index have the same hash
@@ -45,7 +46,7 @@ func (b *Backend) keys(name, token string) (lockKeys, error) {
 
 // channel returns the channel of the waiter with this token. The scripts derive it in the same way.
 func (k lockKeys) channel(token string) string {
-	return strings.TrimSuffix(k[keyState], "m") + "c:" + token
+	return rediscommon.SideKey(k[keyState], "c:"+token)
 }
 
 // lockAndBase returns the key of the lock itself, and the prefix of its other keys.

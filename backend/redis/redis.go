@@ -10,6 +10,7 @@
 package redis
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -87,12 +88,7 @@ func (b *Backend) Attach(ctx context.Context, name, token string, ttl time.Durat
 	if record.owner.Kind == backend.Run {
 		return nil, backend.ErrRunning
 	}
-	if ttl == 0 {
-		ttl = record.ttl
-	}
-	if ttl == 0 { // the record was lost
-		ttl = max(r.ms(3), time.Second)
-	}
+	ttl = cmp.Or(ttl, record.ttl, max(r.ms(3), time.Second)) // a lost record has no TTL
 	b.justAttached.Store(true)
 	return &hold{
 		b: b, name: name, host: record.owner.Host, start: min(record.fence, r.fence(1)), keys: k, ttl: ttl,

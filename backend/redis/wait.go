@@ -3,7 +3,6 @@ package redis
 import (
 	"context"
 	"math/rand/v2"
-	"strconv"
 	"time"
 
 	"github.com/dlock/dlock/backend"
@@ -14,10 +13,7 @@ const testMessage = "test"
 
 // parseMessage reads the message of a script, and returns after which time the waiter must ask for the lock. The message is
 // "granted", or a number of milliseconds.
-func parseMessage(s string) time.Duration {
-	ms, _ := strconv.ParseInt(s, 10, 64)
-	return max(0, backend.Millis(ms))
-}
+func parseMessage(s string) time.Duration { return max(0, backend.Millis(integer(s))) }
 
 // maxStay limits how long the server keeps a waiter in the queue that sends no requests.
 const maxStay = 30 * time.Second
