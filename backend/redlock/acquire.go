@@ -57,8 +57,6 @@ func (b *Backend) acquire(ctx context.Context, req backend.Request) (backend.Hol
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel() // ends the subscriptions of the waiter
 	return contend.Acquire(ctx, req, &acquisition{
 		client: c, waits: !req.NoWait, impatient: req.NoWait && req.Outage == 0,
 		witnesses: make([]witness, len(b.servers)), waiter: waiter{life: ctx},
@@ -75,16 +73,11 @@ func (c *acquisition) Try(ctx context.Context) (backend.Hold, error) {
 	}
 	for n := 1; ; n++ {
 		hold, err := c.tryOnce(ctx)
-		split, ok := errors.AsType[*splitError](err)
-		switch {
-		case err == nil:
-			return hold, nil
-		case !ok:
-			return nil, err
-		case n == splitTries:
-			return nil, &split.BusyError
+		split, isSplit := errors.AsType[*splitError](err)
+		if !isSplit {
+			return hold, err
 		}
-		if c.b.backOff(ctx, n) != nil {
+		if n == splitTries || c.b.backOff(ctx, n) != nil {
 			return nil, &split.BusyError
 		}
 	}
@@ -93,7 +86,7 @@ func (c *acquisition) Try(ctx context.Context) (backend.Hold, error) {
 // splitError means that no client has a majority.
 type splitError struct{ backend.BusyError }
 
-func (c *acquisition) tryOnce(ctx context.Context) (*hold, error) {
+func (c *acquisition) tryOnce(ctx context.Context) (backend.Hold, error) {
 	sent, attempt := c.b.clock(), c.attempt()
 	late := lateLimit                                              // at first, wait for all servers, in case two addresses name the same one
 	if c.b.distinct.Load() && c.claim.mode.Kind != backend.Slots { // the first majority may give different slots

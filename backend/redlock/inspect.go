@@ -28,11 +28,6 @@ func (s *server) view(ctx context.Context, keys []string) (state, error) {
 	return parseState(list.List(0).List(1)), err
 }
 
-// states returns the state of the lock on a majority, and on the servers that answer within late after that.
-func (c client) states(ctx context.Context, late time.Duration) ([]state, error) {
-	return agreed(c.b, ask(ctx, c.b, late, func(ctx context.Context, s *server) (state, error) { return s.view(ctx, c.keys) }))
-}
-
 // Inspect returns the state of locks as a majority of the servers knows it. Without names, it returns
 // all listed locks.
 func (b *Backend) Inspect(ctx context.Context, names ...string) ([]backend.Status, error) {

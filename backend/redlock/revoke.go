@@ -18,7 +18,9 @@ func (b *Backend) Revoke(ctx context.Context, name, prefix string, immediately b
 	if prefix == "" {
 		return backend.Holder{}, fmt.Errorf("%w: the token is empty", backend.ErrInvalid)
 	}
-	states, err := c.states(ctx, lateLimit)
+	states, err := agreed(b, ask(ctx, b, lateLimit, func(ctx context.Context, s *server) (state, error) {
+		return s.view(ctx, c.keys)
+	}))
 	if err != nil {
 		return backend.Holder{}, err
 	}

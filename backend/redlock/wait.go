@@ -18,7 +18,7 @@ const (
 
 // waiter decides when a waiter tries again. Each server announces a release to all waiters.
 type waiter struct {
-	life       context.Context // of the subscriptions
+	life       context.Context // of the subscriptions; it ends when Acquire returns
 	messages   chan string     // announced releases; nil before the first wait
 	changes    chan int        // of subscribed
 	subscribed int             // number of servers
