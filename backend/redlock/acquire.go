@@ -274,8 +274,8 @@ func (c *acquisition) Withdraw(ctx context.Context) {
 	}))
 	p := newProgress(ctx, c.uncertain, max(1, len(c.uncertain)-c.b.veto()+1))
 	var timeout <-chan time.Time
-	for open := slices.Clone(c.uncertain); len(open) > 0; {
-		if timeout == nil && !c.b.canBlock(open) {
+	for len(p.open) > 0 {
+		if timeout == nil && !c.b.canBlock(p.open) {
 			timeout = p.waitForMinority(lateLimit)
 		}
 		select {
@@ -283,7 +283,6 @@ func (c *acquisition) Withdraw(ctx context.Context) {
 			p.hear(s)
 		case a := <-r.answers:
 			p.finish(a.server, a.err)
-			open = slices.DeleteFunc(open, func(s *server) bool { return s == a.server })
 		case <-timeout:
 			return
 		case <-ctx.Done():

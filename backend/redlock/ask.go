@@ -97,7 +97,7 @@ func collect[T any](ctx context.Context, b *Backend, late time.Duration, r round
 		answers[i] = answer[T]{server: s, err: &backend.ServiceError{Msg: s.Address() + " does not answer", Kind: backend.ErrNoAnswer}}
 	}
 	p := newProgress(ctx, b.servers, b.majority())
-	for yes, busy, failed := 0, 0, 0; yes+busy+failed < len(answers) && (late > 0 || yes < b.majority()); {
+	for yes, busy, failed := 0, 0, 0; len(p.open) > 0 && (late > 0 || yes < b.majority()); {
 		var timeout <-chan time.Time
 		works := yes+busy >= b.majority()
 		taken := works && busy+failed >= b.veto()

@@ -3,7 +3,6 @@ package redlock
 import (
 	"cmp"
 	"context"
-	"maps"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -19,21 +18,17 @@ type progress struct {
 	servers []*server
 	needed  int
 	request retry.Request
-	stages  map[*server]stage
+
+	open     []*server        // those that haven't finished
+	heard    map[*server]bool // those of them that have answered since the last report
+	answered int              // how many servers work, and owe no more answers
 }
 
-// stage is how far one server has come.
-type stage int
-
-const (
-	awaited  stage = iota
-	heard          // since the last report
-	answered       // it works, and owes no more answers
-	broken
-)
-
 func newProgress(ctx context.Context, servers []*server, needed int) *progress {
-	return &progress{ctx, servers, needed, retry.Sent(ctx, pacemaker(servers, needed)), map[*server]stage{}}
+	return &progress{
+		ctx: ctx, servers: servers, needed: needed, request: retry.Sent(ctx, pacemaker(servers, needed)),
+		open: slices.Clone(servers), heard: map[*server]bool{},
+	}
 }
 
 // pacemaker returns the address of the slowest among the n quickest servers. Those that have never answered come last.
@@ -46,35 +41,29 @@ func pacemaker(servers []*server, n int) string {
 }
 
 func (p *progress) hear(s *server) {
-	if p.stages[s] == awaited {
-		p.stages[s] = heard
+	if slices.Contains(p.open, s) && !p.heard[s] {
+		p.heard[s] = true
 		p.report()
 	}
 }
 
 func (p *progress) finish(s *server, err error) {
-	if backend.Retryable(err) {
-		p.stages[s] = broken
-		return
+	p.open = slices.DeleteFunc(p.open, func(other *server) bool { return other == s })
+	delete(p.heard, s)
+	if !backend.Retryable(err) {
+		p.answered++
+		p.report()
 	}
-	p.stages[s] = answered
-	p.report()
 }
 
 // report restarts the timeouts if enough servers have answered.
 func (p *progress) report() {
-	working := 0
-	for _, stage := range p.stages {
-		if stage == heard || stage == answered {
-			working++
-		}
-	}
-	if working < p.needed {
+	if p.answered+len(p.heard) < p.needed {
 		return
 	}
 	p.request.Progressed()
 	p.request = retry.Sent(p.ctx, pacemaker(p.servers, p.needed))
-	maps.DeleteFunc(p.stages, func(_ *server, s stage) bool { return s == heard })
+	clear(p.heard)
 }
 
 // waitForMinority begins a wait for the remaining servers. It's longer than usual if the others need more than half a second
