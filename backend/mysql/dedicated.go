@@ -14,9 +14,10 @@ const (
 
 // holders counts the holders with a dedicated connection. The others renew through the pool, see marks.
 type holders struct {
-	mu     sync.Mutex
-	count  int
-	byName map[string]*hold // one of each lock, without transactions
+	byName sync.Map // one *hold of each lock, without transactions
+
+	mu    sync.Mutex
+	count int
 }
 
 // reserve counts another dedicated connection, and reports whether the limit allowed that.
@@ -37,30 +38,13 @@ func (all *holders) free() {
 	all.count--
 }
 
-func (all *holders) add(h *hold) {
-	all.mu.Lock()
-	defer all.mu.Unlock()
-	all.byName[h.lock.name] = h
-}
-
-func (all *holders) remove(h *hold) {
-	all.mu.Lock()
-	defer all.mu.Unlock()
-	if all.byName[h.lock.name] == h {
-		delete(all.byName, h.lock.name)
-	}
-}
-
 // withLock is withHolder, but uses the connection of this process's holder of the lock. Credentials such as those of IAM may have
 // expired since that was opened.
 func (b *Backend) withLock(ctx context.Context, name string, do request) error {
-	b.holders.mu.Lock()
-	h := b.holders.byName[name]
-	b.holders.mu.Unlock()
-	if h == nil {
-		return b.withHolder(ctx, do)
+	if h, ok := b.holders.byName.Load(name); ok {
+		return h.(*hold).with(ctx, 0, do)
 	}
-	return h.with(ctx, 0, do)
+	return b.withHolder(ctx, do)
 }
 
 // The first waiter of a local queue looks at its lock every pollPause. Each other local queue adds pollShare, which limits the

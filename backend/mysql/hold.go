@@ -67,7 +67,7 @@ func newHold(ctx context.Context, g granted, s *session) *hold {
 		h.grant.Lease.Every = g.grant.Lease.Every
 	}
 	h.dedicated, h.s, s.hasAliveLock = true, s, true
-	g.b.holders.add(h)
+	g.b.holders.byName.Store(g.lock.name, h)
 	return h
 }
 
@@ -222,7 +222,7 @@ func (h *hold) end(ctx context.Context, released bool) {
 			s.close() // it may still have named locks
 		}
 		h.b.park(s)
-		h.b.holders.remove(h)
+		h.b.holders.byName.CompareAndDelete(h.lock.name, h)
 		h.b.holders.free()
 	case h.holder.Owner.Kind == backend.Run:
 		select {

@@ -65,7 +65,6 @@ func New(opts Options) *Backend {
 	opts.Pessimistic = opts.Pessimistic || opts.Mode == Pessimistic
 	b := &Backend{opts: opts, clock: boottime.Now}
 	b.pool = pool{holders: sqlcommon.ForHolders(opts.address()), others: sqlcommon.ForOthers(opts.address())}
-	b.holders.byName = map[string]*hold{}
 	b.waiters = waiters{dedicated: make(chan struct{}, dedicatedWaiters), queues: map[string]*localQueue{}}
 	b.marks = marks{wake: make(chan struct{}, 1), holders: map[string]marked{}, asked: map[string]bool{}}
 	b.login.Store(&opts)
