@@ -24,18 +24,6 @@ import (
 // waiter loses its network and then gets the queue lock, the other waiters wait this long.
 const idleLimit = 3 * time.Second
 
-type connKey struct{}
-
-// dialServer connects, and stores the connection in the *serverConn of the context.
-func dialServer(ctx context.Context, network, addr string) (net.Conn, error) {
-	c := ctx.Value(connKey{}).(*serverConn)
-	var err error
-	if c.Conn, err = sqlcommon.Dial(ctx, network, addr); err != nil {
-		return nil, err
-	}
-	return c, nil
-}
-
 // config returns the settings of the client library. Statements contain their values, since a
 // prepared statement needs three round trips. MultiStatements saves round trips too.
 func (b *Backend) config() *mysql.Config {
@@ -50,7 +38,7 @@ func (b *Backend) config() *mysql.Config {
 	if b.opts.Socket != "" {
 		c.Net, c.Addr = "unix", b.opts.Socket
 	}
-	c.DialFunc, c.InterpolateParams, c.MultiStatements, c.Logger = dialServer, true, true, &mysql.NopLogger{}
+	c.InterpolateParams, c.MultiStatements, c.Logger = true, true, &mysql.NopLogger{}
 	return c
 }
 
@@ -89,9 +77,16 @@ func (b *Backend) connectOnce(ctx context.Context) (*session, error) {
 // logIn opens a connection. After an error, the session only tells what the server has sent.
 func (b *Backend) logIn(ctx context.Context, config *mysql.Config) (*session, error) {
 	s := &session{b: b, net: &serverConn{}, opened: b.clock()}
+	config.DialFunc = func(ctx context.Context, network, address string) (_ net.Conn, err error) {
+		s.net.Conn, err = sqlcommon.Dial(ctx, network, address)
+		if err != nil {
+			return nil, err
+		}
+		return s.net, nil
+	}
 	connector, err := mysql.NewConnector(config)
 	if err == nil {
-		s.conn, err = connector.Connect(context.WithValue(ctx, connKey{}, s.net))
+		s.conn, err = connector.Connect(ctx)
 	}
 	if err == nil {
 		s.net.EndHandshake()
