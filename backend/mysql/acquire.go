@@ -97,7 +97,8 @@ func (a *acquisition) Try(ctx context.Context) (backend.Hold, error) {
 	case !a.s.usable():
 		a.abandon()
 	case !a.place.dedicated:
-		a.b.unlockAndPark(ctx, a.s)
+		a.s.unlock(ctx)
+		a.b.park(a.s)
 		a.s = nil
 	}
 	return nil, err

@@ -53,7 +53,8 @@ func newHold(ctx context.Context, g granted, s *session) *hold {
 	// The first renewal comes early, and asks the server to keep the connection. So a short command does not pay for it.
 	h.grant.Lease.Every = backend.Pace(min(g.holder.TTL, idleLimit))
 	if g.holder.Owner.Kind != backend.Run || !g.b.holders.reserve(dedicatedHolders) {
-		g.b.unlockAndPark(ctx, s)
+		s.unlock(ctx)
+		g.b.park(s)
 		h.mark(g.grant.Lease)
 		return h
 	}

@@ -3,7 +3,6 @@ package mysql
 import (
 	"context"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/dlock/dlock/backend"
@@ -60,11 +59,11 @@ func (st *state) correct(alive map[string]bool) (changed bool) {
 func (s *session) alive(ctx context.Context, tokens []string) (map[string]bool, error) {
 	alive := map[string]bool{}
 	for batch := range slices.Chunk(tokens, batchSize) {
-		names := make([]any, len(batch))
+		names := make([]string, len(batch))
 		for i, token := range batch {
 			names[i] = aliveLock(token)
 		}
-		v, err := s.one(ctx, "SELECT IS_USED_LOCK(?)"+strings.Repeat(", IS_USED_LOCK(?)", len(names)-1), names...)
+		v, err := s.callEach(ctx, "IS_USED_LOCK(?)", names)
 		if err != nil {
 			return nil, err
 		}

@@ -100,11 +100,8 @@ func (b *Backend) Forget(ctx context.Context, name string) error {
 	}
 	id := b.lockID(name)
 	return b.with(ctx, func(ctx context.Context, s *session) error {
-		err := s.forget(ctx, id)
-		if _, released := s.exec(ctx, "DO RELEASE_ALL_LOCKS()"); released != nil {
-			s.close()
-		}
-		return err
+		defer s.unlock(ctx)
+		return s.forget(ctx, id)
 	})
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -146,7 +145,7 @@ func (c *markConn) update(take, release []string, ping bool) (err error) {
 		return err
 	}
 	for names := range slices.Chunk(release, marksBatch) {
-		if _, err := c.call(ctx, "RELEASE_LOCK(?)", names); err != nil {
+		if _, err := c.s.callEach(ctx, "RELEASE_LOCK(?)", names); err != nil {
 			return err
 		}
 		for _, name := range names {
@@ -154,7 +153,7 @@ func (c *markConn) update(take, release []string, ping bool) (err error) {
 		}
 	}
 	for names := range slices.Chunk(take, marksBatch) {
-		got, err := c.call(ctx, "GET_LOCK(?, 0)", names)
+		got, err := c.s.callEach(ctx, "GET_LOCK(?, 0)", names)
 		if err != nil {
 			return err
 		}
@@ -168,15 +167,6 @@ func (c *markConn) update(take, release []string, ping bool) (err error) {
 		return c.s.refuseReplica(ctx)
 	}
 	return nil
-}
-
-// call calls a function of the server for each name.
-func (c *markConn) call(ctx context.Context, function string, names []string) (values, error) {
-	args := make([]any, len(names))
-	for i, name := range names {
-		args[i] = name
-	}
-	return c.s.one(ctx, "SELECT "+function+strings.Repeat(", "+function, len(names)-1), args...)
 }
 
 func (c *markConn) close() {

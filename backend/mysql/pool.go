@@ -108,14 +108,6 @@ func (b *Backend) park(s *session) {
 	}
 }
 
-// unlockAndPark releases the named locks of a connection, and keeps it for the next request.
-func (b *Backend) unlockAndPark(ctx context.Context, s *session) {
-	if _, err := s.exec(ctx, "DO RELEASE_ALL_LOCKS()"); err != nil {
-		s.close() // this releases them too
-	}
-	b.park(s)
-}
-
 // pingIdle keeps the server from closing the last idle connection. Holders need it when the server is full.
 func (b *Backend) pingIdle() {
 	s := b.takeIdle(demand{holder: true})

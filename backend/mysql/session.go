@@ -113,6 +113,15 @@ func (s *session) one(ctx context.Context, statement string, args ...any) (value
 	return rows[0], nil
 }
 
+// callEach calls a function of the server for each named lock, and returns a column for each.
+func (s *session) callEach(ctx context.Context, function string, names []string) (values, error) {
+	args := make([]any, len(names))
+	for i, name := range names {
+		args[i] = name
+	}
+	return s.one(ctx, "SELECT "+function+strings.Repeat(", "+function, len(names)-1), args...)
+}
+
 // failed translates an error. If the outcome is unknown, the connection cannot be used again.
 func (s *session) failed(err error) error {
 	if slices.Contains(readOnlyErrors, number(err)) {
@@ -151,6 +160,13 @@ func (s *session) gotLock(v values, i int) (bool, error) {
 			Kind: backend.ErrUnavailable, Err: errRefused, Unchanged: true}
 	}
 	return v.number(i) == 1, nil
+}
+
+// unlock releases the named locks of the connection.
+func (s *session) unlock(ctx context.Context) {
+	if _, err := s.exec(ctx, "DO RELEASE_ALL_LOCKS()"); err != nil {
+		s.close() // this releases them too
+	}
 }
 
 // stay asks the server to keep the connection while it is silent for up to ttl.
