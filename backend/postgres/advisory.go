@@ -66,9 +66,15 @@ func (b *Backend) acquireBoth(ctx context.Context, req backend.Request) (backend
 		held.UndoAll([]*held.Lock{lock})
 		return nil, err
 	}
-	both := &advisoryHold{Hold: h, grant: lock.Grant(), advisory: advisory, lost: make(chan error, 1)}
-	go both.watch()
-	return both, nil
+	lost, ended := make(chan error, 1), advisory.conn.ended
+	stopWatching := context.AfterFunc(ended, func() {
+		lost <- fmt.Errorf("%w: the connection with the advisory lock has ended (%v)", backend.ErrLost, context.Cause(ended))
+	})
+	leave := sync.OnceFunc(func() {
+		stopWatching()
+		b.leaveAdvisory(advisory.conn)
+	})
+	return &advisoryHold{Hold: h, b: b, grant: lock.Grant(), advisory: advisory, lost: lost, leave: leave}, nil
 }
 
 // refusePooler returns an error behind a pooler, since an advisory lock belongs to a session of the server.
@@ -93,7 +99,7 @@ func (b *Backend) addAdvisory(ctx context.Context, req backend.Request, lock *he
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer context.AfterFunc(lock.Context(), func() { cancel(context.Cause(lock.Context())) })()
-	l := &advisoryLock{b: b, conn: b.joinAdvisory(ctx), name: req.Name, left: make(chan struct{})}
+	l := &advisoryLock{conn: b.joinAdvisory(ctx), name: req.Name}
 	if req.Mode.Kind != backend.Exclusive {
 		l.suffix = "_shared"
 	}
@@ -105,7 +111,7 @@ func (b *Backend) addAdvisory(ctx context.Context, req backend.Request, lock *he
 	}
 	if err != nil {
 		l.release(ctx)
-		l.leave()
+		b.leaveAdvisory(l.conn)
 		return nil, err
 	}
 	return l, nil
@@ -116,7 +122,6 @@ const advisoryPause = 250 * time.Millisecond
 
 // advisoryLock is one advisory lock, or the request for it.
 type advisoryLock struct {
-	b      *Backend
 	conn   *advisoryConn
 	name   string
 	suffix string // of the functions for its mode
@@ -124,9 +129,6 @@ type advisoryLock struct {
 	// Only jobs of conn use these.
 	key  int64
 	held bool
-
-	leaving sync.Once
-	left    chan struct{} // closed by leave
 }
 
 // errAdvisoryBusy is the result of a try that did not get the advisory lock.
@@ -202,14 +204,6 @@ func (l *advisoryLock) release(ctx context.Context) <-chan error {
 	return result
 }
 
-// leave gives up the connection. It ends after its last user, which releases the lock too.
-func (l *advisoryLock) leave() {
-	l.leaving.Do(func() {
-		close(l.left)
-		l.b.leaveAdvisory(l.conn)
-	})
-}
-
 // advisoryHolders describes the sessions that have the advisory lock.
 func (s *session) advisoryHolders(ctx context.Context, name string) (list []backend.Holder) {
 	rows, err := s.query(ctx, advisoryHolders, name)
@@ -228,9 +222,11 @@ func (s *session) advisoryHolders(ctx context.Context, name string) (list []back
 // advisoryHold is a lock together with the advisory lock of a session.
 type advisoryHold struct {
 	backend.Hold
+	b        *Backend
 	grant    backend.Grant
 	advisory *advisoryLock
 	lost     chan error
+	leave    func() // gives up the connection. That ends after its last user, which releases the lock too
 }
 
 // Grant returns the token, the fencing token and the lease.
@@ -238,18 +234,6 @@ func (h *advisoryHold) Grant() backend.Grant { return h.grant }
 
 // Lost reports that the session has ended, and the advisory lock with it.
 func (h *advisoryHold) Lost() <-chan error { return h.lost }
-
-// watch waits until the session breaks.
-func (h *advisoryHold) watch() {
-	l := h.advisory
-	select {
-	case <-l.left:
-	case <-l.conn.ended:
-		if l.conn.users.Load() > 0 {
-			h.lost <- fmt.Errorf("%w: the connection with the advisory lock has ended (%v)", backend.ErrLost, l.conn.err)
-		}
-	}
-}
 
 // Release releases both locks.
 func (h *advisoryHold) Release(ctx context.Context, ran *backend.Result) error {
@@ -265,9 +249,9 @@ func (h *advisoryHold) Detach(ctx context.Context, left time.Duration, ran *back
 	select {
 	case err = <-h.advisory.release(unlock):
 	case <-unlock.Done():
-		err = h.advisory.b.translate(unlock.Err())
+		err = h.b.translate(unlock.Err())
 	}
-	h.advisory.leave()
+	h.leave()
 	if released := h.Hold.(backend.Detacher).Detach(ctx, left, ran); released != nil || err == nil {
 		return released
 	}

@@ -24,8 +24,7 @@ type advisoryConn struct {
 	users atomic.Int32 // changes only under the mutex of advisoryConns
 	jobs  chan func(context.Context, *session)
 	close context.CancelFunc
-	ended chan struct{} // closed when the session has ended, and its locks with it
-	err   error         // why it has ended; read it after ended
+	ended context.Context // done when the session has ended, and its locks with it; the cause says why
 }
 
 // joinAdvisory returns a new connection, or the one with the fewest users. The login counts as progress under ctx.
@@ -34,15 +33,13 @@ func (b *Backend) joinAdvisory(ctx context.Context) *advisoryConn {
 	all := &b.advisory
 	all.mu.Lock()
 	defer all.mu.Unlock()
-	all.list = slices.DeleteFunc(all.list, func(c *advisoryConn) bool { return c.users.Load() == 0 || c.hasEnded() })
+	all.list = slices.DeleteFunc(all.list, func(c *advisoryConn) bool { return c.users.Load() == 0 || c.ended.Err() != nil })
 	if len(all.list) < maxAdvisoryConns {
 		ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
-		c := &advisoryConn{jobs: make(chan func(context.Context, *session)), close: cancel, ended: make(chan struct{})}
+		ended, end := context.WithCancelCause(context.Background())
+		c := &advisoryConn{jobs: make(chan func(context.Context, *session)), close: cancel, ended: ended}
 		all.list = append(all.list, c)
-		go func() {
-			c.err = c.serve(ctx, b)
-			close(c.ended)
-		}()
+		go func() { end(c.serve(ctx, b)) }()
 	}
 	c := slices.MinFunc(all.list, func(x, y *advisoryConn) int { return int(x.users.Load() - y.users.Load()) })
 	c.users.Add(1)
@@ -55,15 +52,6 @@ func (b *Backend) leaveAdvisory(c *advisoryConn) {
 	defer b.advisory.mu.Unlock()
 	if c.users.Add(-1) == 0 {
 		c.close()
-	}
-}
-
-func (c *advisoryConn) hasEnded() bool {
-	select {
-	case <-c.ended:
-		return true
-	default:
-		return false
 	}
 }
 
@@ -108,8 +96,8 @@ func (c *advisoryConn) do(ctx context.Context, job func(context.Context, *sessio
 	}
 	select {
 	case c.jobs <- reported:
-	case <-c.ended:
-		return c.err
+	case <-c.ended.Done():
+		return context.Cause(c.ended)
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
