@@ -2,7 +2,6 @@ package postgres
 
 import (
 	"context"
-	"maps"
 	"strings"
 	"sync"
 
@@ -19,7 +18,7 @@ type listener struct {
 	mu      sync.Mutex
 	waiters map[string]chan string // their next notification, by channel
 	kept    *session               // between the turns of several waiters
-	cancel  context.CancelFunc     // ends the present read; may be nil
+	cancel  context.CancelFunc     // ends the present read
 }
 
 func channelOf(token string) string { return "dlock_" + token }
@@ -27,16 +26,12 @@ func channelOf(token string) string { return "dlock_" + token }
 // join returns the notifications of a channel. An empty one means that the waiter may have missed some.
 func (l *listener) join(channel string) <-chan string {
 	l.mu.Lock()
-	notices, known := l.waiters[channel]
-	if !known {
-		notices = make(chan string, 1)
-		l.waiters[channel] = notices
+	defer l.mu.Unlock()
+	if l.waiters[channel] == nil {
+		l.waiters[channel] = make(chan string, 1)
+		l.cancel() // the waiter that reads must listen to this channel too
 	}
-	l.mu.Unlock()
-	if !known {
-		l.interrupt()
-	}
-	return notices
+	return l.waiters[channel]
 }
 
 // notify passes a notification to its waiter, in place of an older one.
@@ -58,9 +53,7 @@ func (l *listener) notify(channel, row string) {
 func (l *listener) nextRead(ctx context.Context) context.Context {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.cancel != nil {
-		l.cancel()
-	}
+	l.cancel()
 	ctx, l.cancel = context.WithCancel(ctx)
 	return ctx
 }
@@ -69,9 +62,7 @@ func (l *listener) nextRead(ctx context.Context) context.Context {
 func (l *listener) interrupt() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.cancel != nil {
-		l.cancel()
-	}
+	l.cancel()
 }
 
 // takeKept returns the session of the last turn, or nil.
@@ -93,10 +84,14 @@ func (l *listener) keep(s *session) bool {
 	return true
 }
 
-func (l *listener) channels() map[string]chan string {
+func (l *listener) channels() map[string]bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return maps.Clone(l.waiters)
+	set := map[string]bool{}
+	for channel := range l.waiters {
+		set[channel] = true
+	}
+	return set
 }
 
 // stopListening forgets a waiter.
@@ -140,7 +135,7 @@ func (s *session) listen(ctx context.Context) error {
 		return nil
 	}
 	for channel := range s.channels {
-		if wanted[channel] == nil {
+		if !wanted[channel] {
 			statements = append(statements, "UNLISTEN "+pq.QuoteIdentifier(channel))
 		}
 	}
@@ -154,10 +149,7 @@ func (s *session) listen(ctx context.Context) error {
 		s.channel = ""
 		return err
 	}
-	s.channels = map[string]bool{}
-	for channel := range wanted {
-		s.channels[channel] = true
-	}
+	s.channels = wanted
 	for _, channel := range added {
 		s.b.listener.notify(channel, "")
 	}

@@ -47,7 +47,7 @@ func New(opts Options) *Backend {
 	b := &Backend{client: &client{opts: opts}}
 	b.Engine = record.NewEngine(store{b}, b.Limits)
 	b.pool = pool{holders: sqlcommon.ForHolders(opts.address()), others: sqlcommon.ForOthers(opts.address()), toHolder: make(chan *session)}
-	b.listener = listener{turn: make(chan struct{}, 1), waiters: map[string]chan string{}}
+	b.listener = listener{turn: make(chan struct{}, 1), waiters: map[string]chan string{}, cancel: func() {}}
 	b.credentials.Store(&opts)
 	b.reloader = backend.Reloader[Options]{Read: opts.Reload, Address: Options.address, Warn: opts.Warn}
 	return b
