@@ -141,7 +141,7 @@ func (b *Backend) checkWebRoles(s serverState) backend.Check {
 
 func checkIdleSession(s serverState) backend.Check {
 	const check = "idle_session_timeout"
-	if strings.HasSuffix(s.idleSession, "ms") || strings.HasSuffix(s.idleSession, "s") {
+	if strings.HasSuffix(s.idleSession, "s") { // seconds or milliseconds
 		return backend.Problem(check, backend.Warn, "ALTER ROLE … SET idle_session_timeout = 0", "%s: waiters must connect again and again", s.idleSession)
 	}
 	return backend.Good(check, "%s", orOff(s.idleSession))

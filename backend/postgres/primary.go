@@ -28,31 +28,24 @@ const (
 		"system_identifier FROM pg_control_system()"
 )
 
-// attempt is the outcome of a connection to one of several servers.
-type attempt struct {
-	s   *session
-	err error
-}
-
 // connectPrimary returns a session on the newest primary among the servers of the URL. A former primary that boots again
 // accepts writes too, so the first answer proves nothing. Among equals, the order of the URL decides.
 func (b *Backend) connectPrimary(ctx context.Context) (*session, error) {
 	if hosts := b.opts.hosts(); len(hosts) == 1 {
 		return b.connectHost(ctx, hosts[0])
 	}
+	sessions, failures := b.askAll(ctx)
 	var best *session
-	var failures []error
-	for _, a := range b.askAll(ctx) {
+	for _, s := range sessions {
 		switch {
-		case a.err != nil:
-			failures = append(failures, a.err)
+		case s == nil:
 		case best == nil:
-			best = a.s
-		case best.readOnly && !a.s.readOnly, best.timeline.before(a.s.timeline):
+			best = s
+		case best.readOnly && !s.readOnly, best.timeline.before(s.timeline):
 			best.end()
-			best = a.s
+			best = s
 		default:
-			a.s.end()
+			s.end()
 		}
 	}
 	if best == nil {
@@ -101,9 +94,9 @@ func weight(err error) int {
 	return unreachable
 }
 
-// askAll connects to all servers at once, and returns the outcomes in the order of the URL. After the first session that can
-// serve the request, it waits only briefly for the others.
-func (b *Backend) askAll(ctx context.Context) []attempt {
+// askAll connects to all servers at once, and returns a session or an error for each, in the order of the URL. After the first
+// session that can serve the request, it waits only briefly for the others.
+func (b *Backend) askAll(ctx context.Context) ([]*session, []error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var first sync.Once
@@ -115,19 +108,19 @@ func (b *Backend) askAll(ctx context.Context) []attempt {
 		time.AfterFunc(limit, cancel)
 	}
 	hosts := b.opts.hosts()
-	attempts := make([]attempt, len(hosts))
+	sessions, failures := make([]*session, len(hosts)), make([]error, len(hosts))
 	var all sync.WaitGroup
 	for i, host := range hosts {
 		all.Go(func() {
 			s, err := b.connectCandidate(ctx, host)
-			attempts[i] = attempt{s, err}
+			sessions[i], failures[i] = s, err
 			if err == nil && (!s.readOnly || purposeOf(ctx).inspecting) {
 				first.Do(hurry)
 			}
 		})
 	}
 	all.Wait()
-	return attempts
+	return sessions, failures
 }
 
 // connectCandidate makes a session on one of several servers, unless that cannot be the primary.

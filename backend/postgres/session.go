@@ -42,15 +42,12 @@ func (s *session) leaveStandby() {
 
 // end closes the connection.
 func (s *session) end() {
-	if !s.abandoned {
-		closeConn(s.conn)
+	if s.abandoned {
+		return
 	}
-}
-
-func closeConn(conn *pgconn.PgConn) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
-	_ = conn.Close(ctx) // the server may have closed it
+	_ = s.conn.Close(ctx) // the server may have closed it
 }
 
 // processID returns the process that serves us, as the server said when we connected. A pooler makes up a number.
