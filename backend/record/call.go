@@ -116,7 +116,7 @@ func (r *Record) rewind(now Time) {
 
 // removeToken removes every trace of a request that was given up, and reports whether there was any.
 func (r *Record) removeToken(token string) bool {
-	found := r.position(token) >= 0 || r.holder(token) != nil
+	found := r.contains(token)
 	r.RemoveWaiter(token)
 	r.removeHolder(token)
 	return found

@@ -49,10 +49,8 @@ func (p Push) Take(r *Record, now Time, c Claim) (Holder, error) {
 	if h := r.holder(c.Token); h != nil {
 		return h.again(c)
 	}
-	if len(r.Holders) > 0 {
-		if held := r.Holders[0].Mode; held.Kind == backend.Slots && c.Mode.Kind == backend.Slots && held.N != c.Mode.N {
-			return Holder{}, backend.OtherSlots(c.Mode.N, held.N)
-		}
+	if r.hasOtherSlots(c.Mode) {
+		return Holder{}, backend.OtherSlots(c.Mode.N, r.Holders[0].Mode.N)
 	}
 	if r.position(c.Token) < 0 {
 		if c.QueueTTL == 0 {
