@@ -2,7 +2,6 @@ package cmd
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -241,9 +240,7 @@ func (a *app) printBench(o *benchOptions, r bench.Report) error {
 		fmt.Fprintln(a.ui.Out)
 	}
 	if o.json {
-		e := json.NewEncoder(a.stdout)
-		e.SetIndent("", "  ")
-		return e.Encode(r)
+		return text.WriteJSON(a.stdout, r, true)
 	}
 	var report strings.Builder
 	_ = r.WriteText(&report) // writing to memory does not fail
