@@ -15,7 +15,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/backend/internal/pending"
 	"github.com/dlock/dlock/internal/boottime"
 	"github.com/dlock/dlock/internal/kernellock"
@@ -70,14 +69,7 @@ func (p *Path) Limits() backend.Limits {
 
 // Acquire takes the kernel lock on the path, whatever the name in the request is.
 func (p *Path) Acquire(ctx context.Context, req backend.Request) (backend.Hold, error) {
-	return p.calls.Acquire(ctx, req, p.acquire)
-}
-
-func (p *Path) acquire(ctx context.Context, req backend.Request) (backend.Hold, error) {
-	if err := p.Limits().Check(req); err != nil {
-		return nil, err
-	}
-	return contend.Acquire(ctx, req, &pathLock{Path: p, req: req})
+	return p.calls.Contend(ctx, req, p.Limits(), &pathLock{Path: p, req: req})
 }
 
 var errNoTokens = fmt.Errorf("%w: the lock on a path has no token, and ends with its process", backend.ErrUnsupported)

@@ -41,14 +41,7 @@ type acquisition struct {
 
 // Acquire takes the lock, or waits for it.
 func (b *Backend) Acquire(ctx context.Context, req backend.Request) (backend.Hold, error) {
-	return b.calls.Acquire(ctx, req, b.acquire)
-}
-
-func (b *Backend) acquire(ctx context.Context, req backend.Request) (backend.Hold, error) {
-	if err := b.Limits().Check(req); err != nil {
-		return nil, err
-	}
-	return contend.Acquire(ctx, req, &acquisition{b: b, req: req, lock: b.lockID(req.Name)})
+	return b.calls.Contend(ctx, req, b.Limits(), &acquisition{b: b, req: req, lock: b.lockID(req.Name)})
 }
 
 // chooseTransaction decides whether an open transaction will keep the lock. Shared holders and slots always use leases, since

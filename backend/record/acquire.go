@@ -18,14 +18,7 @@ const queueTTL = 50 * time.Second
 
 // Acquire takes the lock.
 func (e *Engine) Acquire(ctx context.Context, req backend.Request) (backend.Hold, error) {
-	return e.calls.Acquire(ctx, req, e.acquire)
-}
-
-func (e *Engine) acquire(ctx context.Context, req backend.Request) (backend.Hold, error) {
-	if err := e.limits().Check(req); err != nil {
-		return nil, err
-	}
-	return contend.Acquire(ctx, req, &acquisition{engine: e, req: req})
+	return e.calls.Contend(ctx, req, e.limits(), &acquisition{engine: e, req: req})
 }
 
 // acquisition is one request for a lock. It implements contend.Driver.
