@@ -117,15 +117,20 @@ func loadSample(t *testing.T, path string) *sample {
 	check(t, json.Unmarshal([]byte(readFile(t, path)), s))
 	began, uptime, took := s.Began, s.Uptime, s.Took
 	age := time.Since(began.Add(took)).Truncate(time.Second)
+	const longest = 40 * 24 * time.Hour // Redis keeps free locks for a month
+	from := time.Duration(began.Add(-time.Minute).UnixNano())
+	var shifts []shift
+	for _, unit := range []time.Duration{time.Second, time.Millisecond, time.Microsecond} {
+		shifts = append(shifts, shift{from, from + longest, age, unit})
+	}
+	if uptime != 0 {
+		booted, longer := time.Duration(began.UnixNano())-uptime, time.Duration(boottime.Now())-uptime-took
+		shifts = append(shifts,
+			shift{uptime, uptime + took + sampleTTL, longer, time.Microsecond},
+			shift{booted - time.Second, booted + time.Second, age - longer, time.Microsecond})
+	}
 	s.rewrite(t, func(text string) string {
-		const longest = 40 * 24 * time.Hour // Redis keeps free locks for a month
-		from := time.Duration(began.Add(-time.Minute).UnixNano())
-		text = shiftNumbers(text, from, from+longest, age, time.Second, time.Millisecond, time.Microsecond)
-		if uptime != 0 {
-			booted, longer := time.Duration(began.UnixNano())-uptime, time.Duration(boottime.Now())-uptime-took
-			text = shiftNumbers(text, uptime, uptime+took+sampleTTL, longer, time.Microsecond)
-			text = shiftNumbers(text, booted-time.Second, booted+time.Second, age-longer, time.Microsecond)
-		}
+		text = shiftNumbers(text, shifts)
 		return regexp.MustCompile(`\b2\d{3}-\d\d-\d\d[T ]\d\d:\d\d:\d\d`).ReplaceAllStringFunc(text, func(date string) string {
 			layout := time.DateOnly + date[10:11] + time.TimeOnly
 			at, err := time.Parse(layout, date)
@@ -136,13 +141,17 @@ func loadSample(t *testing.T, path string) *sample {
 	return s
 }
 
-// shiftNumbers adds by to each number that lies between from and to in one of the units.
-func shiftNumbers(text string, from, to, by time.Duration, units ...time.Duration) string {
+// shift moves the times between from and to that are written in its unit.
+type shift struct{ from, to, by, unit time.Duration }
+
+// shiftNumbers applies only the first shift that fits a number, because a Unix time in seconds looks like half an hour of
+// uptime in microseconds.
+func shiftNumbers(text string, shifts []shift) string {
 	return regexp.MustCompile(`\b\d{9,}\b`).ReplaceAllStringFunc(text, func(digits string) string {
 		n, _ := strconv.ParseInt(digits, 10, 64) // a number that is too large matches no unit
-		for _, unit := range units {
-			if int64(from/unit) <= n && n <= int64(to/unit) {
-				return strconv.FormatInt(n+int64(by/unit), 10)
+		for _, s := range shifts {
+			if int64(s.from/s.unit) <= n && n <= int64(s.to/s.unit) {
+				return strconv.FormatInt(n+int64(s.by/s.unit), 10)
 			}
 		}
 		return digits
