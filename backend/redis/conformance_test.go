@@ -5,12 +5,19 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/redis/go-redis/v9/logging"
+
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/redistest"
 	"github.com/dlock/dlock/backend/internal/testhelp/fullrun"
 	"github.com/dlock/dlock/backend/redis"
 )
+
+func TestMain(m *testing.M) {
+	logging.Disable() // hundreds of refused connections would bury a failure
+	m.Run()
+}
 
 // open opens the service of a URL.
 func open(t testing.TB, address, namespace string) *redis.Backend {
