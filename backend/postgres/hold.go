@@ -77,8 +77,12 @@ type hold struct {
 // Renew extends the lease.
 func (h *hold) Renew(ctx context.Context) (backend.Lease, error) {
 	return h.renewals.Do(ctx, h.b.opts.address(), func(ctx context.Context, openedAfter boottime.Instant) (backend.Lease, error) {
-		openedAfter = max(openedAfter, boottime.Now().Add(-holderSessionAge))
-		return h.Hold.Renew(purpose{holder: true, openedAfter: openedAfter}.in(ctx))
+		p := purpose{
+			holder:      true,
+			openedAfter: max(openedAfter, boottime.Now().Add(-holderSessionAge)),
+			awaitsLogin: !openedAfter.IsZero(), // an earlier renewal hangs, so the older sessions are probably dead
+		}
+		return h.Hold.Renew(p.in(ctx))
 	})
 }
 

@@ -45,7 +45,7 @@ type purpose struct {
 	holder      bool             // a renewal or a release
 	inspecting  bool             // a standby may answer
 	openedAfter boottime.Instant // older sessions are replaced
-	takesOver   bool             // it removes an expired holder, which only the present primary may allow
+	awaitsLogin bool             // an older session only serves if the server refuses a new one
 }
 
 type purposeKey struct{}
@@ -85,7 +85,7 @@ func (b *Backend) with(ctx context.Context, do func(context.Context, *session) e
 }
 
 // session returns idle, or a new session if idle is nil or in doubt. If the server accepts no new session in time, the old one
-// is better than none.
+// is better than none, unless the purpose says otherwise.
 func (b *Backend) session(ctx context.Context, idle *session) (*session, error) {
 	if idle == nil {
 		return b.connect(ctx)
@@ -94,7 +94,7 @@ func (b *Backend) session(ctx context.Context, idle *session) (*session, error) 
 	if b.trusts(idle) && idle.checked >= p.openedAfter {
 		return idle, nil
 	}
-	if !p.takesOver {
+	if !p.awaitsLogin {
 		// Answers don't extend this time. A slow login would use up the lease, although the old session probably works.
 		// They don't count as progress either, so a renewal that starts meanwhile opens a new session at its own pace.
 		limit := retry.ShortTimeout
@@ -113,7 +113,7 @@ func (b *Backend) session(ctx context.Context, idle *session) (*session, error) 
 	case idle.timeline.before(b.newest.get()):
 		idle.end()
 		return nil, err
-	case p.takesOver && code(err) == "": // no server has answered
+	case p.awaitsLogin && code(err) == "": // no server has answered
 		b.park(idle)
 		return nil, err
 	case refused(err): // short-lived credentials have expired, and the server would log each try

@@ -116,7 +116,7 @@ func (st store) Swap(ctx context.Context, name string, old record.Document, c re
 	statement += answered
 	if p := purposeOf(ctx); !p.holder && hasExpiredHolder(old) {
 		// The holder may be renewing on a new primary, while older connections still lead to the former one.
-		p.takesOver, p.openedAfter = true, boottime.Now().Add(-time.Second)
+		p.awaitsLogin, p.openedAfter = true, boottime.Now().Add(-time.Second)
 		ctx = p.in(ctx)
 	}
 	err = st.b.with(ctx, func(ctx context.Context, s *session) error {
