@@ -226,7 +226,7 @@ type advisoryHold struct {
 	grant    backend.Grant
 	advisory *advisoryLock
 	lost     chan error
-	leave    func() // gives up the connection. That ends after its last user, which releases the lock too
+	leave    func() // stops using the connection; the last user closes it, which also releases its locks
 }
 
 // Grant returns the token, the fencing token and the lease.

@@ -85,7 +85,7 @@ func (b *Backend) with(ctx context.Context, do func(context.Context, *session) e
 }
 
 // session returns idle, or a new session if idle is nil or in doubt. If the server accepts no new session in time, the old one
-// is better than none, unless the purpose says otherwise.
+// is better than none. With purpose.awaitsLogin, only a refusal by the server leads back to the old one.
 func (b *Backend) session(ctx context.Context, idle *session) (*session, error) {
 	if idle == nil {
 		return b.connect(ctx)
