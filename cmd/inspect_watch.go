@@ -49,9 +49,7 @@ func (w *watcher) run(signals <-chan os.Signal) error {
 	looked := make(chan status.Report, 1)
 	look := func() { looked <- w.read(ctx) }
 	go look()
-	next := time.NewTimer(time.Duration(w.opts.interval))
-	defer next.Stop()
-	var keyCheck <-chan time.Time
+	var next, keyCheck <-chan time.Time
 	if w.display != nil {
 		keyCheck = time.Tick(keyInterval)
 	}
@@ -70,10 +68,9 @@ func (w *watcher) run(signals <-chan os.Signal) error {
 			if err := w.show(r); err != nil {
 				return err
 			}
-			next.Reset(time.Duration(w.opts.interval))
-		case <-next.C:
+			next = time.After(time.Duration(w.opts.interval))
+		case <-next:
 			go look()
-			next.Reset(time.Hour) // the answer sets it to the interval again
 		case s := <-signals:
 			if err := w.signalled(s.(syscall.Signal)); err != nil {
 				return err
