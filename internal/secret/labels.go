@@ -23,7 +23,8 @@ var labels = sync.OnceValue(func() []label {
 	)
 	const (
 		quote  = `\\?["']`
-		field  = `(?:^[\s\d|>*<:-]*|[{,] *|["'\x60])[\w.-]*` // the start of a name in YAML, a header or a printed object
+		level  = `\b(?i:error|fatal)\]?:? +`
+		field  = `(?:^[\s\d|>*<:-]*|[{,] *|["'\x60]|` + level + `)[\w.-]*` // the start of a name in YAML, a header, a printed object or a log line
 		quoted = `(b?` + quote + `)`
 	)
 	return []label{
