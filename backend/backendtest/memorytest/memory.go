@@ -128,11 +128,18 @@ type store struct {
 }
 
 func (s store) Load(_ context.Context, name string) (record.Document, error) {
-	time.Sleep(s.Latency)
+	time.Sleep(s.latency())
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.requests++
 	return s.get(name), nil
+}
+
+// latency takes the mutex, so that a test can change Latency between its own requests while waiters sleep.
+func (s store) latency() time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.Latency
 }
 
 func (s store) get(name string) record.Document {
