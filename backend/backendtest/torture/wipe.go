@@ -1,6 +1,7 @@
 package torture
 
 import (
+	"context"
 	"math/rand/v2"
 	"strings"
 	"sync"
@@ -27,17 +28,34 @@ func WipeFault(wipe func()) Fault {
 		if !holder.runsUntil(func() bool { return r.resource.Owner() != before }) {
 			return false
 		}
-		for range 2 {
+		const waiters = 2
+		for range waiters {
 			waiter := r.stage(&staged, shortTTL, 10*time.Millisecond)
 			if !holder.runsUntil(func() bool { return strings.Contains(waiter.said.String(), "waiting") }) {
 				return false
 			}
+		}
+		if !r.awaitQueue(holder, waiters) {
+			return false
 		}
 		wipe()
 		wiped := time.Now() // a lock that belongs to a connection may survive the wipe
 		holder.runsUntil(func() bool { return time.Since(wiped) > longest })
 		return true
 	}}
+}
+
+// awaitQueue waits until n are in the queue, if the service has one. On Consul and etcd, dlock says that it waits one request
+// before it joins, and until then it cannot tell a wipe from a release. awaitQueue returns false if the holder ends first.
+func (r *run) awaitQueue(holder *process, n int) bool {
+	b := r.Service.Open(r.Service.URL)
+	defer b.Close()
+	return b.Limits().Unordered || holder.runsUntil(func() bool {
+		ctx, cancel := context.WithTimeout(context.Background(), r.Patience)
+		defer cancel()
+		list, err := b.Inspect(ctx, lockName)
+		return err == nil && len(list) == 1 && len(list[0].Waiters) >= n
+	})
 }
 
 // stage starts an exclusive run that no other fault hits.
