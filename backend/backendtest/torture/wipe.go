@@ -45,8 +45,8 @@ func WipeFault(wipe func()) Fault {
 	}}
 }
 
-// awaitQueue waits until n are in the queue, if the service has one. On Consul and etcd, dlock says that it waits one request
-// before it joins, and until then it cannot tell a wipe from a release. awaitQueue returns false if the holder ends first.
+// awaitQueue waits until the queue has n waiters, if the service has a queue. It returns false if the holder ends first.
+// On Consul and etcd, dlock prints "waiting" just before it joins the queue. In between, a wipe looks like a release.
 func (r *run) awaitQueue(holder *process, n int) bool {
 	b := r.Service.Open(r.Service.URL)
 	defer b.Close()
