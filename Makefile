@@ -95,7 +95,7 @@ test-upgrade:
 
 record-release:
 	./tools/prepare-tests test-all
-	$(KUBERNETES) $(UPGRADE) -run '//sample' -record
+	$(KUBERNETES) $(UPGRADE) -run "//sample-$$(tail -n 1 testscripts/upgrade/releases.txt | cut -c1-7)" -record
 	./tools/check-api
 
 test-versions:

@@ -89,6 +89,11 @@ func recordSample(t *testing.T, s service, r release, path string) {
 			names = append(names, mode, "detached/"+mode)
 		}
 	}
+	if r.number >= 9 { // since 0.9.0, a step leaves a lock-delay on Consul
+		token := strings.TrimSpace(old.want(0, "acquire", ttl, reason, "detached/stepped"))
+		old.want(0, "run", "--token", token, "detached/stepped", "true")
+		names = append(names, "detached/stepped")
+	}
 	if slices.Contains(names, "slots") {
 		old.start("slots", ttl, modes["slots"]).running()
 	}
