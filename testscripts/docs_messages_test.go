@@ -14,7 +14,7 @@ func TestQuotedMessagesExist(t *testing.T) {
 	t.Parallel()
 	source := productSource(t)
 	quoted := regexp.MustCompile("`([^`]+)`")
-	for _, page := range []string{"../docs/troubleshooting.md", "../docs/reference.md"} {
+	for _, page := range []string{"../docs/troubleshooting.md", "../docs/reference/messages.md"} {
 		messages := quoted.FindAllStringSubmatch(tableColumn(read(t, page), "message"), -1)
 		if len(messages) == 0 {
 			t.Errorf("%s: no table of messages", page)

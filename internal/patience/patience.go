@@ -1,4 +1,4 @@
-// Package patience says how long dlock keeps trying while the lock service does not work. docs/reference.md has the same
+// Package patience says how long dlock keeps trying while the lock service does not work. docs/reference/outages.md has the same
 // rules as a table.
 //
 // Each function returns the length of the outage to outlast. configured is the outage that the user has named, or 0. It can

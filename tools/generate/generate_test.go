@@ -24,6 +24,11 @@ func TestCheckedInFilesAreCurrent(t *testing.T) {
 			t.Errorf("%s is not what the command line says now (%v); run: go generate", name, err)
 		}
 	}
+	for path, text := range readReference(t) {
+		if strings.HasPrefix(text, generatedMark) && all[path] == nil {
+			t.Errorf("delete %s: its template is gone", path)
+		}
+	}
 	for _, dir := range []string{"man", "completions"} {
 		entries, err := os.ReadDir(filepath.Join(top, dir))
 		if err != nil {

@@ -44,11 +44,10 @@ func run() error {
 
 // files returns what is generated, by its path in the tree.
 func files() (map[string][]byte, error) {
-	text, err := reference()
+	all, err := referencePages()
 	if err != nil {
 		return nil, err
 	}
-	all := map[string][]byte{referencePage: text}
 	for shell, name := range completions {
 		var out, complaints bytes.Buffer
 		if code := cmd.Main([]string{"completion", shell}, nil, &out, &complaints); code != 0 {

@@ -26,7 +26,7 @@ func pageName(c *cobra.Command) string { return strings.ReplaceAll(c.CommandPath
 // page renders the manual page of a command. It changes the texts of c into the Markdown that cobra expects.
 func page(c *cobra.Command) ([]byte, error) {
 	name := pageName(c)
-	about, exitCodes, _ := strings.Cut(c.Long, "Exit codes:\n")
+	about, exitCodes := splitHelp(c)
 	c.Long = verbatim(about)
 	if notes := flagNotes(c); notes != "" {
 		c.Long += "\n# NOTES ON FLAGS\n\n" + notes

@@ -39,9 +39,9 @@ func TestPagesExplainCommandsCronAndRareFlags(t *testing.T) {
 	}
 	const aboutReplace = "the one that asked last wins"
 	for name, phrases := range map[string][]string{
-		"man/dlock.1":     {"crontab", "Remove unused locks"},
-		"man/dlock-run.1": {"crontab", aboutReplace},
-		referencePage:     {aboutReplace},
+		"man/dlock.1":           {"crontab", "Remove unused locks"},
+		"man/dlock-run.1":       {"crontab", aboutReplace},
+		referenceDir + "run.md": {aboutReplace},
 	} {
 		for _, phrase := range phrases {
 			if !strings.Contains(string(all[name]), phrase) {

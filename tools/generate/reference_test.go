@@ -2,8 +2,10 @@ package main
 
 import (
 	"io/fs"
+	"maps"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -15,10 +17,10 @@ import (
 
 // TestReferenceIsComplete looks in the reference for each flag, scheme, variable and JSON field of the source code.
 func TestReferenceIsComplete(t *testing.T) {
-	page := readText(t, referencePage)
+	page := strings.Join(slices.Collect(maps.Values(readReference(t))), "\n")
 	want := func(kind, name, page string) {
 		if !regexp.MustCompile("[`.]" + regexp.QuoteMeta(name) + "[` .:[]").MatchString(page) {
-			t.Errorf("%s lacks the %s %s; edit a template in tools/generate/reference, and run: go generate", referencePage, kind, name)
+			t.Errorf("no page in %s has the %s %s", referenceDir, kind, name)
 		}
 	}
 	root := cmd.Root()
@@ -32,7 +34,6 @@ func TestReferenceIsComplete(t *testing.T) {
 	for name := range inSource(t, variable, "cmd", "internal", "backend", "runner", "lock") {
 		want("variable", name, page)
 	}
-	page += readText(t, "docs/monitoring.md") // the reference links to its tables
 	printed, _ := fs.Glob(os.DirFS(top), "cmd/*.go")
 	printed = append(printed, "bench", "cmd/internal/show", "cmd/internal/job", "cmd/internal/ui", "backend/check.go")
 	for name := range inSource(t, `json:"(\w+)`, printed...) {
@@ -41,36 +42,61 @@ func TestReferenceIsComplete(t *testing.T) {
 }
 
 func TestReferenceHasTheExitCodesOfTheHelp(t *testing.T) {
-	page := readText(t, referencePage)
+	page := readText(t, referenceDir+"exit-codes.md")
 	for _, c := range cmd.Root().Commands() {
-		_, codes, _ := strings.Cut(c.Long, "Exit codes:\n")
+		_, codes := splitHelp(c)
 		for _, m := range regexp.MustCompile(`(?m)^  (\d+) `).FindAllStringSubmatch(codes, -1) {
 			row := regexp.MustCompile(`(?m)^\| ` + m[1] + ` \| (any command|[^|]*\b` + c.Name() + `\b)`)
 			if !row.MatchString(page) {
-				t.Errorf("exit-codes.tmpl lacks code %s of %s", m[1], c.CommandPath())
+				t.Errorf("exit-codes.md lacks code %s of %s", m[1], c.CommandPath())
 			}
 		}
 	}
 }
 
-func TestContentsLinkEveryTopicAndCommand(t *testing.T) {
-	contents, _, _ := strings.Cut(readText(t, referencePage), "\n## ")
-	templates, err := topics.ReadDir("reference")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if got, want := strings.Count(contents, "\n- ["), len(templates)-1; got != want {
-		t.Errorf("%d sections for %d topics; include each template in page.tmpl", got, want)
+func TestIndexHasEveryPageAndAlias(t *testing.T) {
+	index := readText(t, "docs/reference.md")
+	for path := range readReference(t) {
+		if !strings.Contains(index, "]("+strings.TrimPrefix(path, "docs/")+")") {
+			t.Errorf("docs/reference.md has no link to %s", path)
+		}
 	}
 	for _, c := range cmd.Root().Commands() {
-		if link := "  - [" + c.CommandPath() + "](#" + pageName(c) + ")"; !strings.Contains(contents, link) {
-			t.Errorf("the contents lack %s", link)
+		for _, alias := range c.Aliases {
+			if !strings.Contains(index, "`"+alias+"`") {
+				t.Errorf("docs/reference.md lacks the alias %s of %s", alias, c.CommandPath())
+			}
+		}
+	}
+}
+
+// The example must be in an sh block, because TestPages in testscripts runs those.
+func TestEveryCommandHasAPageWithAnExample(t *testing.T) {
+	pages := readReference(t)
+	for _, c := range cmd.Root().Commands() {
+		example := regexp.MustCompile("```sh\n[^`]*" + c.CommandPath())
+		if !example.MatchString(pages[referenceDir+c.Name()+".md"]) {
+			t.Errorf("add an example to tools/generate/reference/%s.tmpl, and run: go generate", c.Name())
+		}
+	}
+}
+
+func TestHelpAsMarkdown(t *testing.T) {
+	for help, want := range map[string]string{
+		"With -c, a hand-over runs $SHELL.": "With `-c`, a hand-over runs `$SHELL`.\n",
+		"dlock runs dlock run --token too.": "dlock runs `dlock run --token` too.\n",
+		`See "crontab -l" and /etc/cron.d.`: "See `crontab -l` and `/etc/cron.d`.\n",
+		"A list:\n\n  - --cron\n    jobs":   "A list:\n\n- `--cron`\n  jobs\n",
+		"Columns:\n  --a   b":               "```text\nColumns:\n  --a   b\n```\n",
+	} {
+		if got := helpAsMarkdown(cmd.Root(), help); got != want {
+			t.Errorf("got %q, want %q", got, want)
 		}
 	}
 }
 
 func TestReferenceListsFlagsAsTheHelpDoes(t *testing.T) {
-	_, rest, _ := strings.Cut(readText(t, referencePage), "### dlock run\n")
+	rest := readText(t, referenceDir+"run.md")
 	for _, cell := range []string{"**Waiting**", "`--no-wait`", "**Periodic jobs**", "`--cron EXPR`", "**Advanced**", "`--aligned`"} {
 		var found bool
 		if _, rest, found = strings.Cut(rest, cell+" |"); !found {
@@ -102,6 +128,20 @@ func inSource(t *testing.T, pattern string, roots ...string) map[string]bool {
 		t.Fatalf("nothing matches %s", pattern)
 	}
 	return found
+}
+
+// readReference returns the checked-in pages of the reference by their paths.
+func readReference(t *testing.T) map[string]string {
+	entries, err := os.ReadDir(top + "/" + referenceDir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	pages := map[string]string{}
+	for _, e := range entries {
+		path := referenceDir + e.Name()
+		pages[path] = readText(t, path)
+	}
+	return pages
 }
 
 func readText(t *testing.T, path string) string {

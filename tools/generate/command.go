@@ -1,0 +1,107 @@
+package main
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/dlock/dlock/internal/flaggroup"
+)
+
+// synopsis returns the part of a command's reference page that comes before the examples.
+func synopsis(c *cobra.Command) string {
+	forms := strings.ReplaceAll(c.UseLine(), "\n  ", "\n")
+	return fmt.Sprintf("# %s\n\n%s.\n\n%s\n", c.CommandPath(), c.Short, textBlock(forms))
+}
+
+// details returns the part that follows the examples: the command's help, and the notes on its rare flags.
+func details(c *cobra.Command) string {
+	var parts []string
+	about, exitCodes := splitHelp(c)
+	if about != "" {
+		parts = append(parts, "## Description\n", helpAsMarkdown(c.Root(), about))
+	}
+	if c.HasAvailableLocalFlags() {
+		parts = append(parts, "## Flags\n", flagTable(c.LocalFlags()))
+		if !c.DisableFlagParsing { // dlock flock parses its own flags, and has no global ones
+			parts = append(parts, "You can also use the [global flags](global-flags.md), such as `--backend` and `--quiet`.\n")
+		}
+	}
+	if exitCodes != "" {
+		parts = append(parts, "## Exit codes\n", textBlock(unindent(exitCodes))+"\n")
+	}
+	if notes := flagNotes(c); notes != "" {
+		parts = append(parts, strings.ReplaceAll(notes, "#### ", "## "))
+	}
+	return strings.Join(parts, "\n")
+}
+
+// splitHelp separates the description of a command from the exit codes at its end.
+func splitHelp(c *cobra.Command) (about, exitCodes string) {
+	about, exitCodes, _ = strings.Cut(c.Long, "Exit codes:\n")
+	return about, exitCodes
+}
+
+// helpAsMarkdown keeps the columns of a help text aligned, and formats its commands and flags as code.
+func helpAsMarkdown(root *cobra.Command, help string) string {
+	code := codePattern(root)
+	asCode := func(text string) string { return "`" + strings.Trim(text, `"`) + "`" }
+	paragraphs := strings.Split(strings.TrimSpace(help), "\n\n")
+	for i, p := range paragraphs {
+		isList := strings.HasPrefix(p, "  - ")
+		if indented.MatchString(p) && !isList {
+			paragraphs[i] = textBlock(p)
+		} else {
+			paragraphs[i] = code.ReplaceAllStringFunc(unindent(p), asCode)
+		}
+	}
+	return strings.Join(paragraphs, "\n\n") + "\n"
+}
+
+// codePattern matches the parts of a help text that a user would type.
+func codePattern(root *cobra.Command) *regexp.Regexp {
+	var names []string
+	for _, c := range root.Commands() {
+		names = append(names, c.Name())
+	}
+	const (
+		quoted   = `"[^"]+"`
+		flag     = `\B--?[a-zA-Z][a-z-]*`
+		variable = `\$\w+|\b[A-Z]+_[A-Z_]*`
+		path     = `\B/[\w/.]*\w`
+	)
+	command := `dlock\s(?:` + strings.Join(names, "|") + `)\b(?:\s--[a-z-]*(?: [A-Z]{2,})?)*` // dlock run --path PATH
+	return regexp.MustCompile(strings.Join([]string{quoted, command, flag, variable, path}, "|"))
+}
+
+func unindent(text string) string { return indented.ReplaceAllString(text, "") }
+
+func textBlock(text string) string { return "```text\n" + text + "\n```" }
+
+// flagTable lists flags in the groups and the order of the help.
+func flagTable(flags *pflag.FlagSet) string {
+	var table strings.Builder
+	table.WriteString("| flag | meaning |\n| --- | --- |\n")
+	for _, group := range flaggroup.Of(flags.Lookup) {
+		if group.Title != flaggroup.Main {
+			fmt.Fprintf(&table, "| **%s** | |\n", group.Title)
+		}
+		for _, f := range group.Flags {
+			table.WriteString(flagRow(f))
+		}
+	}
+	return table.String()
+}
+
+func flagRow(f *pflag.Flag) string {
+	value, usage := usageWithDefault(f)
+	name := "`" + strings.TrimSpace("--"+f.Name+" "+value) + "`"
+	if f.Shorthand != "" {
+		name = "`-" + f.Shorthand + "`, " + name
+	}
+	cell := strings.NewReplacer("|", `\|`, "\n", " ", "$", `\$`).Replace
+	return fmt.Sprintf("| %s | %s |\n", cell(name), cell(usage))
+}
