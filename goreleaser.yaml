@@ -32,6 +32,9 @@ archives:
       - {src: "completions/*", info: {owner: root, group: root, mtime: "{{ .CommitDate }}"}}
       - {src: README.md, info: {owner: root, group: root, mtime: "{{ .CommitDate }}"}}
       - {src: CHANGELOG.md, info: {owner: root, group: root, mtime: "{{ .CommitDate }}"}}
+      - {src: CONTRIBUTING.md, info: {owner: root, group: root, mtime: "{{ .CommitDate }}"}}
+      - {src: SECURITY.md, info: {owner: root, group: root, mtime: "{{ .CommitDate }}"}}
+      - {src: lock/example_test.go, info: {owner: root, group: root, mtime: "{{ .CommitDate }}"}}
       - {src: docs, info: {owner: root, group: root, mtime: "{{ .CommitDate }}"}}
       - {src: LICENSE, info: {owner: root, group: root, mtime: "{{ .CommitDate }}"}}
       - {src: .bin/licenses.txt, dst: licenses.txt, info: {owner: root, group: root, mtime: "{{ .CommitDate }}"}}
@@ -66,6 +69,10 @@ nfpms:
       - {src: README.md, dst: /usr/share/doc/dlock/README.md}
       - {src: docs/, dst: /usr/share/doc/dlock/docs/, type: tree}
       - {src: CHANGELOG.md, dst: /usr/share/doc/dlock/CHANGELOG.md}
+      - {src: CONTRIBUTING.md, dst: /usr/share/doc/dlock/CONTRIBUTING.md}
+      - {src: SECURITY.md, dst: /usr/share/doc/dlock/SECURITY.md}
+      - {src: LICENSE, dst: /usr/share/doc/dlock/LICENSE}
+      - {src: lock/example_test.go, dst: /usr/share/doc/dlock/lock/example_test.go}
 
 checksum:
   name_template: checksums.txt
