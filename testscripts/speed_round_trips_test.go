@@ -111,7 +111,7 @@ func (row *tripRow) start(b *testing.B, all *sync.WaitGroup) {
 	}
 }
 
-// cell returns the median of a command at each answer time.
+// cell returns the median of a command on a distant server, followed by that on an overloaded one if it differs.
 func (row *tripRow) cell(command int) string {
 	var medians []string
 	for _, rounds := range row.rounds {
@@ -126,7 +126,11 @@ func (row *tripRow) cell(command int) string {
 			medians = append(medians, strconv.Itoa(counts[len(counts)/2]))
 		}
 	}
-	return strings.Join(medians, ", ")
+	distant, overloaded := medians[0], medians[1]
+	if distant == overloaded {
+		return distant
+	}
+	return distant + " (" + overloaded + ")"
 }
 
 // tripRound runs each command once, on locks of its own.
