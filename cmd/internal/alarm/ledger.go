@@ -18,12 +18,13 @@ type Store interface {
 
 // ledger is a memory during the turn of this check.
 type ledger struct {
-	memory memory // at the beginning of the turn
+	memory memory // as it was last read
 	now    seconds
 
-	place  Store
-	text   json.RawMessage // what this check has last read or written
-	unlock func()
+	place     Store
+	text      json.RawMessage // what this check has last read or written
+	conflicts int
+	unlock    func()
 }
 
 // open waits for the turn, and reads the memory. Without a store, it returns nil.
@@ -35,13 +36,23 @@ func open(ctx context.Context, store Store) (*ledger, error) {
 	if err != nil {
 		return nil, err
 	}
-	stored, err := store.Load(ctx)
-	if err != nil {
+	l := &ledger{place: store, unlock: unlock}
+	if err := l.load(ctx); err != nil {
 		unlock()
 		return nil, err
 	}
-	now := seconds(stored.Now.Unix())
-	return &ledger{memory: decode(stored.Text, now), now: now, place: store, text: stored.Text, unlock: unlock}, nil
+	return l, nil
+}
+
+func (l *ledger) load(ctx context.Context) error {
+	stored, err := l.place.Load(ctx)
+	if err != nil {
+		return err
+	}
+	l.now = seconds(stored.Now.Unix())
+	l.memory = decode(stored.Text, l.now)
+	l.text = stored.Text
+	return nil
 }
 
 func hasAlarms(ctx context.Context, store Store) bool {
