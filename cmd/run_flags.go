@@ -163,7 +163,8 @@ func (o *runOptions) checkValues(flags flagSet) error {
 	case time.Duration(o.minHold) > backend.MaxTTL:
 		return usageError("--min-hold must be at most %s", text.Exact(backend.MaxTTL))
 	}
-	return cmp.Or(checkReportFlags(flags), checkBackground(o.background), checkMaxRun(flags, o.maxRun), checkExitCode("skipped-exit-code", o.skippedCode))
+	return cmp.Or(checkReportFlags(flags), checkBackground(o.background), checkMaxRun(flags, o.maxRun),
+		o.oncePer.checkWarnAfter(flags, o.maxRun), checkExitCode("skipped-exit-code", o.skippedCode))
 }
 
 // checkDistinctNames refuses invalid names, and a run that would wait for itself.

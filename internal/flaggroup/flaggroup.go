@@ -14,7 +14,7 @@ const Main = "Flags"
 var topics = []struct{ title, flags string }{
 	{Main, "pid force yes check notify lint watch interval older-than dry-run strict workload duration clients hold json format output html"},
 	{"Waiting", "no-wait nonblock wait max-waiters busy-exit-code conflict-exit-code"},
-	{"Periodic jobs", "cron max-late time-zone retry-failed once-per skipped-exit-code"},
+	{"Periodic jobs", "cron max-late warn-after time-zone retry-failed once-per skipped-exit-code"},
 	{"The job", "max-run log grace reason report command close no-fork"},
 	{"Lock service", "backend backend-file outage ttl"},
 	{"Sharing", "shared exclusive slots pool"},

@@ -29,6 +29,7 @@ func testBeside(t *testing.T, s service, url string, r release) {
 	}
 	if r.latest {
 		t.Run("new-fields", func(t *testing.T) { testNewFields(t, old, url) })
+		t.Run("warn-after", func(t *testing.T) { testWarnAfter(t, old, url) })
 	}
 	if r.latest && (*all || s.name == "file") {
 		t.Run("fleet", func(t *testing.T) { testMixedFleet(t, old, url) })

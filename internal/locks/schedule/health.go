@@ -24,6 +24,8 @@ type Health struct {
 	Running   bool
 	Blocked   bool // it is due, and a start since Last was refused
 
+	WarnAfter time.Duration // the --warn-after of Last while it is Running, or 0
+
 	Log       *Log             // of Ended, if it has failed and no start has failed since
 	OtherZone *backend.LastRun // the last start that found this schedule in another time zone, within eight days
 
@@ -127,6 +129,7 @@ func (h *Health) addStarts(starts []start, lock backend.Status) {
 	h.Last = new(starts[0].run(lock.Period.Now))
 	h.Running = starts[0].running(lock)
 	if h.Running {
+		h.WarnAfter = starts[0].WarnAfter
 		starts = starts[1:]
 	}
 	if len(starts) > 0 {

@@ -91,6 +91,7 @@ func (rec *record) finish(own *start, ran *backend.Result, log storedLog) {
 		}
 	}
 	own.Result = ran
+	own.WarnAfter = 0
 	if !own.succeeded() {
 		own.Log = log
 	}

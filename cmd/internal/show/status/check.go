@@ -28,16 +28,18 @@ type Checked struct {
 	GoodRuns map[string]string // for the recovery message of each lock: when and where it last ran successfully
 	Degraded []string          // the locks that were read while some servers didn't work
 	Linted   Linted
+
+	RunningFor map[string]time.Duration // of each lock whose periodic job is running
 }
 
 // Suggester returns a dlock command that the user may type next.
 type Suggester func(subcommand string, args ...string) string
 
-// Check finds the periodic jobs that have failed, crashed or are missed, the problems, and the unknown names. Of a named
-// lock without such a job, it finds a bad last run. It leaves out the periodic job under which it runs, since each
-// finding makes that job fail.
+// Check finds the periodic jobs that have failed, crashed, are missed or run too long, the problems, and the unknown
+// names. Of a named lock without such a job, it finds a bad last run. It leaves out the periodic job under which it
+// runs, since each finding makes that job fail.
 func (r Report) Check(suggest Suggester) Checked {
-	c := Checked{Jobs: map[string]int{}, GoodRuns: map[string]string{}}
+	c := Checked{Jobs: map[string]int{}, GoodRuns: map[string]string{}, RunningFor: map[string]time.Duration{}}
 	locks, serviceProblem := splitServiceProblem(r.Locks)
 	for _, s := range locks {
 		if schedule.IsAlarmLock(s.Name) {
@@ -54,6 +56,12 @@ func (r Report) Check(suggest Suggester) Checked {
 				continue
 			}
 			c.Jobs[s.Name]++
+			if job.Running {
+				c.RunningFor[s.Name] = job.Last.Ago
+			}
+			if runsTooLong(s, job) {
+				c.Findings = append(c.Findings, r.tooLongFinding(s, job, suggest))
+			}
 			if resultOfJob(job).bad() || job.FailsRepeatedly() {
 				c.Findings = append(c.Findings, r.jobFinding(s, job, suggest))
 			}

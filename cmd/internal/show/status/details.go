@@ -62,7 +62,7 @@ func (r Report) details(s backend.Status) (d details) {
 		d.addStyled("note", unknownName, terminal.Yellow)
 	}
 	for _, job := range periodicJobs(s) {
-		d = append(d, r.jobDetails(job)...)
+		d = append(d, r.jobDetails(s, job)...)
 	}
 	if s.Last != nil {
 		d.add("last run", r.describeRun(*s.Last))
@@ -105,10 +105,13 @@ func (d *details) addHolder(name string, h backend.Holder) {
 	}
 }
 
-func (r Report) jobDetails(job schedule.Health) (d details) {
+func (r Report) jobDetails(s backend.Status, job schedule.Health) (d details) {
 	result := resultOfJob(job)
 	d.add("job", scheduleOf(job))
 	d.addStyled("  result", string(result), result.style())
+	if runsTooLong(s, job) {
+		d.addStyled("  running too long", describeTooLong(job), terminal.Red)
+	}
 	if job.FailsRepeatedly() {
 		d.addStyled("  failed repeatedly", r.describeFailures(job), terminal.Red)
 	}

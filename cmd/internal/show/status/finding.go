@@ -26,6 +26,8 @@ const (
 	Unwritable // the lock service can be read, but refuses the check's own lock or memory
 	OtherZone  // hosts start a job in different time zones
 	Degraded   // the lock service works, but some of its servers don't
+	TooLong    // a run has exceeded its --warn-after
+	FailedLong // such a run has then failed. No finding has this kind, but --notify remembers having said so
 
 	AnyFailure = Failed | TimedOut | Crashed
 )

@@ -54,6 +54,7 @@ type (
 		Missed      bool        `json:"missed,omitempty"` // also if Result shows a later failure
 		Repeatedly  bool        `json:"failed_repeatedly,omitempty"`
 		Running     bool        `json:"running,omitempty"`
+		TooLong     bool        `json:"running_too_long,omitempty"`
 		Outdated    bool        `json:"outdated,omitempty"`
 		LastStart   *jsonRun    `json:"last_start,omitempty"`
 		LastSuccess *jsonRun    `json:"last_success,omitempty"`
@@ -140,9 +141,9 @@ func toJSON(s backend.Status) jsonStatus {
 	jobs, _ := schedule.Jobs(s) // the error is among the problems
 	for _, job := range jobs {
 		if job.Last == nil {
-			j.NeverStarted = append(j.NeverStarted, jobToJSON(job))
+			j.NeverStarted = append(j.NeverStarted, jobToJSON(s, job))
 		} else {
-			j.OncePer = append(j.OncePer, jobToJSON(job))
+			j.OncePer = append(j.OncePer, jobToJSON(s, job))
 		}
 	}
 	for _, h := range s.Holders {
@@ -166,12 +167,12 @@ func toJSON(s backend.Status) jsonStatus {
 	return j
 }
 
-func jobToJSON(job schedule.Health) jsonJob {
+func jobToJSON(s backend.Status, job schedule.Health) jsonJob {
 	j := jsonJob{
 		Period: job.Period, Cron: job.Cron, Due: job.In.Seconds(),
 		Result: resultOfJob(job), Missed: job.Missed, Repeatedly: job.FailsRepeatedly(), Running: job.Running, Outdated: job.Outdated,
 		LastStart: runToJSON(job.Last), LastSuccess: runToJSON(job.Success),
-		OtherZone: runToJSON(job.OtherZone),
+		OtherZone: runToJSON(job.OtherZone), TooLong: runsTooLong(s, job),
 	}
 	if log := job.Log; log != nil {
 		j.Log = &jsonLog{Path: log.Path, Lines: log.Lines, Unopened: log.Unopened}

@@ -47,6 +47,8 @@ var jobMetrics = []metric[lockJob]{
 		func(job lockJob) string { return truth(job.FailsRepeatedly()) }},
 	{"dlock_job_missed", "1 if the job has missed a scheduled time or a whole period, else 0.",
 		func(job lockJob) string { return truth(job.Missed) }},
+	{"dlock_job_running_too_long", "1 if the job has been running for longer than its --warn-after, else 0.",
+		func(job lockJob) string { return truth(runsTooLong(*job.lock, *job.Health)) }},
 	{"dlock_job_last_start_seconds", "The job's last start, as a Unix time.",
 		func(job lockJob) string { return runStart(job.Last) }},
 	{"dlock_job_last_success_start_seconds", "Start of the job's last run that returned 0, as a Unix time.",

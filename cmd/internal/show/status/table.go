@@ -59,7 +59,7 @@ func tableLines(sc terminal.Screen, list []backend.Status) []string {
 		if len(s.Holders) == 0 {
 			t.Rows = append(t.Rows, terminal.Row{Cells: append(freeCells(s), lockCells(s)...)})
 		}
-		for _, problem := range problems(s) {
+		for _, problem := range append(tooLongNotes(s), problems(s)...) {
 			t.Rows = append(t.Rows, problemRows(sc, problem)...)
 		}
 	}
