@@ -23,5 +23,5 @@ func RevokedBy(who string) error {
 	if who == "" {
 		return ErrRevoked
 	}
-	return fmt.Errorf("%w of %.200q", ErrRevoked, who)
+	return fmt.Errorf("%w (requested by %.200q)", ErrRevoked, who)
 }

@@ -192,8 +192,11 @@ func (a *app) deliver(o *acquireOptions, name string, g backend.Grant, isNew boo
 	}
 	if err == nil && o.pid == 0 {
 		left := g.Lease.Sent.Add(g.Lease.TTL).Sub(boottime.Now()).Round(time.Second)
-		a.ui.Note(name, "the lock expires in %s, at %s, unless it is renewed. --ttl sets this time",
-			text.Short(left), time.Now().Add(left).Format(time.DateTime))
+		note := fmt.Sprintf("the lock expires in %s, at %s, unless it is renewed", text.Short(left), time.Now().Add(left).Format(time.DateTime))
+		if a.settings.lookup("ttl").by == notGiven {
+			note += ". If you need more time, use --ttl"
+		}
+		a.ui.Note(name, "%s", note)
 	}
 	return err
 }

@@ -116,10 +116,10 @@ func (a *app) releaseToken(service *locks.Service, name, token string) error {
 func (a *app) stepProgress(name string) locks.StepProgress {
 	return locks.StepProgress{
 		Stopping: func(limit time.Duration) {
-			a.ui.Progress(name, "stopping a step of dlock run --token first. That may take up to %s", text.Short(limit))
+			a.ui.Progress(name, "stopping a step (dlock run --token) first. That may take up to %s", text.Short(limit))
 		},
 		Silent: func() {
-			a.ui.Warn(name, "a step of dlock run --token has not reported its end. It has crashed, or may still be running")
+			a.ui.Warn(name, "a step (dlock run --token) has not reported its end. It has crashed, or may still be running")
 		},
 	}
 }

@@ -64,7 +64,7 @@ func (a *app) takeAway(service *locks.Service, o *releaseOptions) (backend.Holde
 	if o.wait > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeoutCause(ctx, time.Duration(o.wait), &exitError{
-			code: exitBusy, msg: fmt.Sprintf("not released within %v, since a step of dlock run --token still runs", &o.wait),
+			code: exitBusy, msg: fmt.Sprintf("not released within %v, since a step (dlock run --token) is still running", &o.wait),
 			hint: "to free the lock when it has stopped: " + a.settings.next("release --force", o.name),
 		})
 		defer cancel()
@@ -122,7 +122,7 @@ func (a *app) choose(service *locks.Service, o *releaseOptions) (chosen backend.
 	fitting := slices.DeleteFunc(s.Holders, func(h backend.Holder) bool { return !strings.HasPrefix(h.Token, o.token.value) })
 	switch {
 	case len(fitting) == 0 && o.token.value == "":
-		return chosen, &exitError{code: exitLost, msg: "nobody holds this lock on " + a.askedService(service), hint: a.notHeldHint()}
+		return chosen, &exitError{code: exitLost, msg: "nobody holds this lock on " + a.askedService(service), hint: a.notHeldHint(o.name, "")}
 	case len(fitting) == 0:
 		return chosen, a.tokenFailed(service, o.name, o.token.value, backend.ErrLost)
 	case len(fitting) > 1:

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"regexp"
 	"strings"
 
 	"github.com/google/uuid"
@@ -57,15 +58,7 @@ func (f *tokenFlags) parse(command string, flags flagSet, args []string, s setti
 		}
 	}
 	if len(args) != want {
-		name := "NAME"
-		if len(args) == 1 {
-			name = args[0]
-		}
-		hint := "a dlock run renews its own lock. To see the token of dlock acquire: " + s.next("inspect", name)
-		if command == "release" {
-			hint = "without the token of dlock acquire, stop the holder and free the lock: " + s.next("release --force", name)
-		}
-		return &exitError{code: exitUsage, msg: "expected a lock name and a token: dlock " + command + " NAME TOKEN", hint: hint}
+		return wrongArguments(command, flags, args, s)
 	}
 	f.name = args[0]
 	if want == 2 {
@@ -76,6 +69,35 @@ func (f *tokenFlags) parse(command string, flags flagSet, args []string, s setti
 	}
 	f.name = jobLockName(f.name, f.token.value)
 	return nil
+}
+
+// wrongArguments explains what renew or release is missing. It suggests --force only to someone who has no token.
+func wrongArguments(command string, flags flagSet, args []string, s settings) error {
+	e := &exitError{
+		code: exitUsage, msg: "expected a lock name and a token: dlock " + command + " NAME TOKEN",
+		hint: "to list the locks: " + s.next("inspect"),
+	}
+	switch {
+	case flags.Changed("token-file"):
+		e.msg = "expected only a lock name, since the token is in the file: dlock " + command + " --token-file FILE NAME"
+	case len(args) != 1 || backend.CheckName(args[0]) != nil:
+	case looksLikeToken(args[0]):
+		e.hint = nameFirstHint(s)
+	case command == "release":
+		e.hint = "if you don't have the token, you can stop the holder and free the lock: " + s.next("release --force", args[0])
+	default:
+		e.hint = "dlock run renews its lock automatically. To look up the token that dlock acquire printed: " + s.next("inspect", args[0])
+	}
+	return e
+}
+
+// looksLikeToken recognizes a token, and the beginning of one as dlock inspect shows it.
+func looksLikeToken(arg string) bool {
+	return regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f-]+)?$`).MatchString(strings.TrimSpace(arg))
+}
+
+func nameFirstHint(s settings) string {
+	return "that looks like a token, but the lock name comes first. To find the name: " + s.next("inspect")
 }
 
 // splitLease splits the output of dlock acquire --pool. It is one argument in quotes, and in zsh also without them.
@@ -98,9 +120,10 @@ func (a *app) tokenFailed(service *locks.Service, name, token string, err error)
 		e.msg += " on " + a.askedService(service)
 	case len(holders) == 0:
 		e.msg += ", or was taken elsewhere: nobody holds it on " + a.askedService(service)
-		e.hint = a.notHeldHint()
+		e.hint = a.notHeldHint(name, token)
 	default:
-		e.msg += ", and is now " + status.DescribeHolders(holders, 0) + " on " + a.askedService(service)
+		e.msg = "this token doesn't hold the lock, which is " + status.DescribeHolders(holders, 0) + " on " + a.askedService(service)
+		e.hint = "either the token is wrong, or you have lost or released the lock. For details: " + a.settings.next("inspect", name)
 	}
 	for _, h := range holders {
 		if strings.HasPrefix(h.Token, token) && h.Token != token {
@@ -120,6 +143,9 @@ func (a *app) askedService(service *locks.Service) string {
 	return name
 }
 
-func (a *app) notHeldHint() string {
+func (a *app) notHeldHint(name, token string) string {
+	if looksLikeToken(name) && !looksLikeToken(token) {
+		return nameFirstHint(a.settings)
+	}
 	return "if it should be held, check the lock name, --backend and --namespace. To see all locks: " + a.settings.next("inspect")
 }

@@ -63,6 +63,9 @@ func (r Run) NotFound(start *runner.StartError) *Error {
 	_, nameIsUnit := joinDuration("2", r.Name) // as in "--max-run 2 hours", of which WarnMisread has warned
 	e.NameInDoubt = nameIsUnit && !r.Named
 	variable, _, assigns := strings.Cut(command, "=")
+	if start.Code == 127 && (strings.HasPrefix(command, "-") || HasTypographicDash(command)) {
+		e.Msg = withoutValue(command) + " comes after the lock name, so dlock took it as the command"
+	}
 	switch nameIsProgram := !r.Named && IsProgram(r.Name); {
 	case !r.Named && services.Find(r.Name) != nil:
 		e.Lock = SchemeOnly(r.Name)
@@ -78,6 +81,8 @@ func (r Run) NotFound(start *runner.StartError) *Error {
 	case nameIsProgram && strings.Contains(r.Name, "/"):
 		e.Hint = "the lock name comes first: dlock run NAME -- " + text.ShellQuote(r.Name) + " [ARG…]"
 		e.NameInDoubt = true
+	case (command == "--help" || command == "-h") && !nameIsProgram:
+		e.Hint = "to see the help, leave out the lock name: dlock run " + command
 	case strings.HasPrefix(command, "-"):
 		e.Hint = fmt.Sprintf("put dlock's flags before the lock name %q; %s", r.Name, form)
 		if nameIsProgram {
@@ -101,6 +106,18 @@ func (r Run) NotFound(start *runner.StartError) *Error {
 		e.Hint = "write the full path, since no directory in PATH contains this program"
 	}
 	return e
+}
+
+// withoutValue returns the flag in a word such as --backend=URL or -pSECRET, since its value may be a password.
+func withoutValue(word string) string {
+	isShort := strings.HasPrefix(word, "-") && !strings.HasPrefix(word, "--")
+	if isShort && len(word) > 2 {
+		return fmt.Sprintf("%.2s…", word)
+	}
+	if end := strings.IndexAny(word, "= \t\n"); end >= 0 {
+		return word[:end]
+	}
+	return word
 }
 
 // StartHint returns the remedy for a file that exists, but did not start as a command.

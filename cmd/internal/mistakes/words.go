@@ -22,7 +22,7 @@ var intents = []struct{ words, purpose, command, args string }{
 	{"pause suspend hold disable", "keep jobs from starting", "acquire --ttl 4h --reason TEXT", "NAME"},
 	{"lock", "run a command under a lock (dlock acquire takes one without a command)", "run", "NAME COMMAND"},
 	{"take get", "take a lock", "acquire --ttl 10m", "NAME"},
-	{"log logs history last", "see the last run (its output is in the file of --log)", "inspect", "NAME"},
+	{"log logs history last", "see the last run (its output is in the --log file)", "inspect", "NAME"},
 	{"show info describe who ps top watch", "see holders and waiters", "inspect", "NAME"},
 	{"rm remove delete prune clean", "remove a free lock", "forget", "NAME"},
 	{"extend refresh", "extend a lock taken with dlock acquire", "renew", "NAME TOKEN"},

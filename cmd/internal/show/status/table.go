@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"iter"
+	"slices"
 	"strings"
 	"time"
 
@@ -62,6 +63,9 @@ func tableLines(sc terminal.Screen, list []backend.Status) []string {
 		for _, problem := range append(tooLongNotes(s), problems(s)...) {
 			t.Rows = append(t.Rows, problemRows(sc, problem)...)
 		}
+	}
+	if !slices.ContainsFunc(list, func(s backend.Status) bool { return len(s.Holders) > 0 }) {
+		t.Keep("NAME", "STATE", "WAITERS", "RESULT", "LAST RUN") // the other columns describe holders
 	}
 	return t.Lines(sc)
 }

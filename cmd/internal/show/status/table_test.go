@@ -53,6 +53,17 @@ func TestTableFits(t *testing.T) {
 	}
 }
 
+func TestTableWithoutHolders(t *testing.T) {
+	free := []backend.Status{{Name: "j", Fence: 1796088546510359, Last: crowded()[0].Last, Problems: []string{"damaged"}}}
+	const want = "NAME STATE WAITERS RESULT LAST RUN j free 0 ok 12m ago, took 41s ! damaged"
+	for _, columns := range []int{0, 80, 200} {
+		table := strings.Join(tableLines(terminal.Screen{Columns: columns}, free), "\n")
+		if strings.Join(strings.Fields(table), " ") != want {
+			t.Errorf("in %d columns:\n%s", columns, table)
+		}
+	}
+}
+
 func TestTableDropsFirstWhatSaysNothing(t *testing.T) {
 	list := crowded()
 	list[0].Holders[0].Owner.Reason, list[0].Holders[0].Leased = "", false

@@ -1,6 +1,9 @@
 package terminal
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // Column is one column of a table.
 type Column struct {
@@ -27,6 +30,22 @@ type Table struct {
 type Row struct {
 	Cells []Cell
 	Note  Cell // in place of cells
+}
+
+// Keep removes all columns but those with these titles.
+func (t *Table) Keep(titles ...string) {
+	t.Columns = slices.Clone(t.Columns)
+	for i, c := range slices.Backward(t.Columns) {
+		if slices.Contains(titles, c.Title) {
+			continue
+		}
+		t.Columns = slices.Delete(t.Columns, i, i+1)
+		for j, r := range t.Rows {
+			if r.Cells != nil {
+				t.Rows[j].Cells = slices.Delete(r.Cells, i, i+1)
+			}
+		}
+	}
 }
 
 // Lines formats the table for a screen.
