@@ -98,6 +98,7 @@ func withServices(t *testing.T, dir, text string) string {
 		{"sudo mkdir -p /etc/dlock", func() string { return "unset DLOCK_BACKEND; export DLOCK_BACKEND_FILE=" + machineFile }},
 		{"sudo tee /etc/", func() string { return "tee /etc/" }},
 		{"/tmp/dlock-bench", func() string { return dir }},
+		{"sleep 30; ", func() string { return "" }},
 		{"/usr/local/bin/", func() string { return "" }},
 		{"--force nightly", func() string { startNightly(t, dir); return "--force --yes nightly" }},
 	} {
