@@ -29,7 +29,7 @@ func Do(ctx context.Context, p Policy, attempt func(context.Context) error) erro
 			return err
 		}
 		unchanged = unchanged && backend.Unchanged(err)
-		err = Explain(t, failures.Add(Explain(t, err)))
+		err = Explain(t, failures.Add(err))
 		if !unchanged {
 			err = mayHaveChanged(err)
 		}

@@ -126,18 +126,31 @@ func TestBudgetIsUsedUp(t *testing.T) {
 	})
 }
 
-func TestMessageSaysSlow(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := newServer(1200 * time.Millisecond)
-		_, _, err := release(t, func(ctx context.Context, _ int) error {
-			_ = s.exchange(ctx, 1)
-			s.delay = never
-			return s.exchange(ctx, 1)
+func TestMessageTellsSlowFromSilent(t *testing.T) {
+	for name, c := range map[string]struct {
+		delay, deadline time.Duration
+		answers         int
+		want            string
+	}{
+		"answers until the deadline":       {1200 * time.Millisecond, 4 * time.Second, 100, "is too slow: its last answer took 1.2s"},
+		"silent for one attempt":           {800 * time.Millisecond, 3 * time.Second, 1, "does not answer"},
+		"silent for the whole budget":      {1200 * time.Millisecond, never, 1, "does not answer"},
+		"quick answers until the deadline": {300 * time.Millisecond, 4 * time.Second, 100, "does not answer"},
+	} {
+		inVirtualTime(t, name, func(t *testing.T) {
+			s := newServer(c.delay)
+			ctx, cancel := context.WithTimeout(t.Context(), c.deadline)
+			defer cancel()
+			err := retry.Do(ctx, retry.Release.For(time.Minute), func(ctx context.Context) error {
+				_ = s.exchange(ctx, c.answers)
+				s.delay = never
+				return s.exchange(ctx, 1)
+			})
+			if !errors.Is(err, backend.ErrNoAnswer) || !strings.Contains(err.Error(), s.address+" "+c.want) {
+				t.Error(err)
+			}
 		})
-		if !errors.Is(err, backend.ErrNoAnswer) || !strings.Contains(err.Error(), s.address+" is too slow: its last answer took 1.2s") {
-			t.Error(err)
-		}
-	})
+	}
 }
 
 func TestTimeoutFollowsTheAnswers(t *testing.T) {

@@ -26,6 +26,7 @@ type server struct {
 	mu      sync.Mutex
 	slowest time.Duration // of the recent answers
 	last    time.Duration // the time that the last answer took
+	lastAt  time.Time     // when it arrived
 	usedUp  time.Duration // the timeout of OnServer that has expired last, or 0 if the last one hasn't
 }
 
@@ -63,6 +64,7 @@ func (r Request) Answered() {
 	r.server.mu.Lock()
 	r.server.slowest = max(took, r.server.slowest/4*3)
 	r.server.last = took
+	r.server.lastAt = r.sent.Add(took)
 	r.server.mu.Unlock()
 	r.Progressed()
 }
@@ -118,7 +120,7 @@ func OnServer(ctx context.Context, address string, usual time.Duration) (context
 	})
 }
 
-// Explain returns err, unless it reports no answer from a server that has been answering slowly. Then the message says how
+// Explain returns err, unless it reports no answer from a server that is still answering slowly. Then the message says how
 // slowly. ctx must come from WithTimeout or WithBudget, or be that of an attempt.
 func Explain(ctx context.Context, err error) error {
 	t := timerOf(ctx)
@@ -133,7 +135,8 @@ func Explain(ctx context.Context, err error) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.last < slowAnswer {
+	hasGoneSilent := time.Since(s.lastAt) >= min(2*s.last, maxLearned)
+	if s.last < slowAnswer || hasGoneSilent {
 		return err
 	}
 	msg := fmt.Sprintf("%s is too slow: its last answer took %v, and the next one didn't arrive in time", s.address, s.last.Round(100*time.Millisecond))
