@@ -66,16 +66,20 @@ func (a *acquisition) freeTransaction() {
 	}
 }
 
-// Try implements contend.Driver. Only a waiter with a dedicated connection keeps that until the next Try.
-func (a *acquisition) Try(ctx context.Context) (backend.Hold, error) {
-	if !a.place.dedicated {
-		limited, end, err := a.b.pool.others.Start(ctx)
-		if err != nil {
-			return nil, err
-		}
-		defer end()
-		ctx = limited
+// Try implements contend.Driver.
+func (a *acquisition) Try(ctx context.Context) (hold backend.Hold, err error) {
+	if a.place.dedicated {
+		return a.tryAndPark(ctx)
 	}
+	err = a.b.pool.others.Do(ctx, func(ctx context.Context) error {
+		hold, err = a.tryAndPark(ctx)
+		return err
+	})
+	return hold, err
+}
+
+// tryAndPark asks for the lock. Only a waiter with a dedicated connection keeps that until the next Try.
+func (a *acquisition) tryAndPark(ctx context.Context) (backend.Hold, error) {
 	hold, err := a.tryUntilAlone(ctx)
 	if err == nil {
 		a.leave()

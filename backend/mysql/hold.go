@@ -112,7 +112,11 @@ func (h *hold) keep(s *session) {
 // Renew implements backend.Hold. After the loss of a connection, the new one gets the alive lock,
 // and also the queue lock if no waiter has it.
 func (h *hold) Renew(ctx context.Context) (backend.Lease, error) {
-	return h.renewals.Do(ctx, h.b.opts.address(), h.extend)
+	limiter := h.b.pool.holders
+	if h.dedicated {
+		limiter = nil // it only waits for the pool if its own connection fails
+	}
+	return h.renewals.Do(ctx, h.b.opts.address(), limiter, h.extend)
 }
 
 // extend is a sqlcommon.Renew.

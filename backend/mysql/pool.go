@@ -48,17 +48,14 @@ func (b *Backend) run(ctx context.Context, d demand, do request, keep func(*sess
 	if d.holder {
 		limiter = b.pool.holders
 	}
-	ctx, end, err := limiter.Start(ctx)
-	if err != nil {
-		return err
-	}
-	defer end()
-	s, err := b.session(ctx, d)
-	if err != nil {
-		return err
-	}
-	defer keep(s)
-	return do(ctx, s)
+	return limiter.Do(ctx, func(ctx context.Context) error {
+		s, err := b.session(ctx, d)
+		if err != nil {
+			return err
+		}
+		defer keep(s)
+		return do(ctx, s)
+	})
 }
 
 // session returns an idle connection, or opens one. It does not use a connection that the

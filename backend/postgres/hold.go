@@ -76,7 +76,7 @@ type hold struct {
 
 // Renew extends the lease.
 func (h *hold) Renew(ctx context.Context) (backend.Lease, error) {
-	return h.renewals.Do(ctx, h.b.opts.address(), func(ctx context.Context, openedAfter boottime.Instant) (backend.Lease, error) {
+	return h.renewals.Do(ctx, h.b.opts.address(), h.b.pool.holders, func(ctx context.Context, openedAfter boottime.Instant) (backend.Lease, error) {
 		p := purpose{
 			holder:      true,
 			openedAfter: max(openedAfter, boottime.Now().Add(-holderSessionAge)),

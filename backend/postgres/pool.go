@@ -65,23 +65,20 @@ func (b *Backend) with(ctx context.Context, do func(context.Context, *session) e
 	if purposeOf(ctx).holder {
 		limiter = b.pool.holders
 	}
-	ctx, end, err := limiter.Start(ctx)
-	if err != nil {
-		return err
-	}
-	defer end()
-	s, err := b.session(ctx, b.pool.takeIdle())
-	if code(err) == tooManyConnections {
-		s, err = b.awaitIdle(ctx, err)
-	}
-	if err != nil {
-		return err
-	}
-	s.pooled = true
-	b.pool.inUse.Add(1)
-	defer b.pool.inUse.Add(-1)
-	defer b.park(s)
-	return do(ctx, s)
+	return limiter.Do(ctx, func(ctx context.Context) error {
+		s, err := b.session(ctx, b.pool.takeIdle())
+		if code(err) == tooManyConnections {
+			s, err = b.awaitIdle(ctx, err)
+		}
+		if err != nil {
+			return err
+		}
+		s.pooled = true
+		b.pool.inUse.Add(1)
+		defer b.pool.inUse.Add(-1)
+		defer b.park(s)
+		return do(ctx, s)
+	})
 }
 
 // session returns idle, or a new session if idle is nil or in doubt. If the server accepts no new session in time, the old one

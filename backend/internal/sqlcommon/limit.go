@@ -24,7 +24,7 @@ const (
 // Limiter limits the requests that run at the same time, and so the connections of a process. Requests start in the order
 // of their arrival.
 type Limiter struct {
-	address string
+	queue   queue
 	running chan struct{}
 	hanging chan struct{}
 	cancels bool // a request that hangs is cancelled if too many others hang
@@ -33,23 +33,56 @@ type Limiter struct {
 // ForHolders returns the limiter for renewals and releases. It starts new requests however many hang, since only a new
 // connection finds a new primary.
 func ForHolders(address string) *Limiter {
-	return &Limiter{address, make(chan struct{}, holderRequests), make(chan struct{}, hangingRequests), true}
+	return &Limiter{queue{address: address}, make(chan struct{}, holderRequests), make(chan struct{}, hangingRequests), true}
 }
 
 // ForOthers returns the limiter for all other requests.
 func ForOthers(address string) *Limiter {
-	return &Limiter{address, make(chan struct{}, otherRequests), make(chan struct{}, hangingRequests), false}
+	return &Limiter{queue{address: address}, make(chan struct{}, otherRequests), make(chan struct{}, hangingRequests), false}
 }
 
-// Start waits until a request may start, and returns its context. Call end when the request no longer needs its connection.
-func (l *Limiter) Start(ctx context.Context) (_ context.Context, end func(), _ error) {
+// admittedKey marks the context of a request that a Limiter has started.
+type admittedKey struct{ by *Limiter }
+
+// Do calls request when its turn has come. Further calls from within request share that turn, so that an operation with
+// several statements waits only once. A nil Limiter has no limit.
+func (l *Limiter) Do(ctx context.Context, request func(context.Context) error) error {
+	if l == nil || ctx.Value(admittedKey{l}) != nil {
+		return request(ctx)
+	}
+	if err := l.awaitTurn(ctx); err != nil {
+		return err
+	}
+	ctx, end := l.watch(context.WithValue(ctx, admittedKey{l}, true))
+	defer end()
+	err := request(ctx)
+	if !backend.Retryable(err) {
+		l.queue.reportMove()
+	}
+	return err
+}
+
+// awaitTurn takes a place among the running requests.
+func (l *Limiter) awaitTurn(ctx context.Context) error {
 	select {
 	case l.running <- struct{}{}:
-	case <-ctx.Done():
-		err := backend.NetworkError(l.address, ctx.Err())
-		err.Unchanged = true
-		return nil, nil, err
+		return nil
+	default:
 	}
+	leave := l.queue.join(ctx)
+	defer leave()
+	select {
+	case l.running <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		err := backend.NetworkError(l.queue.address, ctx.Err())
+		err.Unchanged = true
+		return err
+	}
+}
+
+// watch returns the context of a running request, which gives up its place if it hangs, or else when end is called.
+func (l *Limiter) watch(ctx context.Context) (_ context.Context, end func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var mu sync.Mutex
 	place := l.running
@@ -76,5 +109,5 @@ func (l *Limiter) Start(ctx context.Context) (_ context.Context, end func(), _ e
 		defer mu.Unlock()
 		<-place
 		place = nil
-	}, nil
+	}
 }

@@ -22,26 +22,37 @@ type Renewals struct {
 
 // renewal is one call of Renew.
 type renewal struct {
-	began  boottime.Instant
-	silent chan struct{} // closed when an answer is overdue
-	ended  chan struct{} // closed when lease and err are set
-	lease  backend.Lease
-	err    error
+	started chan struct{} // closed when it has left the queue of the Limiter, and began is set
+	began   boottime.Instant
+	silent  chan struct{} // closed when an answer is overdue
+	ended   chan struct{} // closed when lease and err are set
+	lease   backend.Lease
+	err     error
 }
 
 // Renew renews a lease on a connection that was opened after openedAfter, which is zero if any connection will do.
 type Renew func(ctx context.Context, openedAfter boottime.Instant) (backend.Lease, error)
 
-// Do calls renew, unless an earlier renewal succeeds first. It waits for that during at most a third of the time that ctx
-// leaves. While an earlier renewal hangs, all older connections may be dead.
-func (r *Renewals) Do(ctx context.Context, address string, renew Renew) (backend.Lease, error) {
+// Do calls renew through limiter, which may be nil, unless an earlier renewal succeeds first. It waits for as long as that one
+// is in the limiter's queue, since it could only line up behind it, and then for at most a third of the time that ctx leaves.
+// While an earlier renewal hangs, all older connections may be dead.
+func (r *Renewals) Do(ctx context.Context, address string, limiter *Limiter, renew Renew) (backend.Lease, error) {
+	own := &renewal{started: make(chan struct{}), silent: make(chan struct{}), ended: make(chan struct{})}
 	var impatient <-chan time.Time
-	if deadline, ok := ctx.Deadline(); ok {
-		impatient = time.After(time.Until(deadline) / 3)
-	}
-	own := &renewal{silent: make(chan struct{}), ended: make(chan struct{})}
 	var hanging *renewal
 	for earlier := r.begin(own, nil); earlier != nil; earlier = r.begin(own, hanging) {
+		select {
+		case <-earlier.started:
+		case <-earlier.ended:
+			if earlier.err != nil {
+				continue
+			}
+		case <-ctx.Done():
+			return backend.Lease{}, backend.NetworkError(address, ctx.Err())
+		}
+		if deadline, ok := ctx.Deadline(); ok && impatient == nil {
+			impatient = time.After(time.Until(deadline) / 3)
+		}
 		select {
 		case <-earlier.ended:
 			if earlier.err == nil {
@@ -59,11 +70,18 @@ func (r *Renewals) Do(ctx context.Context, address string, renew Renew) (backend
 	if hanging != nil {
 		openedAfter = hanging.began
 	}
+	defer r.end(own)
+	own.err = limiter.Do(ctx, func(ctx context.Context) error { return own.run(ctx, openedAfter, renew) })
+	return own.lease, own.err
+}
+
+func (own *renewal) run(ctx context.Context, openedAfter boottime.Instant, renew Renew) (err error) {
+	own.began = boottime.Now()
+	close(own.started)
 	ctx, stop := retry.AfterSilence(ctx, answerGap, func() { close(own.silent) })
 	defer stop()
-	defer r.end(own)
-	own.lease, own.err = renew(ctx, openedAfter)
-	return own.lease, own.err
+	own.lease, err = renew(ctx, openedAfter)
+	return err
 }
 
 // begin makes own the newest renewal and returns nil, or returns the one to wait for. It doesn't wait for hanging.
@@ -73,7 +91,6 @@ func (r *Renewals) begin(own, hanging *renewal) (earlier *renewal) {
 	if r.newest != nil && r.newest != hanging {
 		return r.newest
 	}
-	own.began = boottime.Now()
 	r.newest = own
 	return nil
 }
