@@ -16,6 +16,7 @@ import (
 	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/internal/boottime/virtualtime"
 	"github.com/dlock/dlock/internal/httpclient"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 var jobs = Options{TTL: 30 * time.Second}
@@ -69,6 +70,38 @@ func TestSlowConnection(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		checks := Examine(t.Context(), slowService{new(memorytest.Server).Open("")}, Options{TTL: 10 * time.Second})
 		wantCheck(t, checks, "hand-over", backend.OK, "a waiter got the lock")
+	})
+}
+
+// lockedTable is a database during a backup: each statement waits for a second, and then finds the lock busy.
+type lockedTable struct{ backend.Backend }
+
+func (s lockedTable) Acquire(ctx context.Context, req backend.Request) (backend.Hold, error) {
+	return contend.Acquire(ctx, req, s)
+}
+
+func (s lockedTable) Try(ctx context.Context) (backend.Hold, error) {
+	if err := s.Wait(ctx); err != nil {
+		return nil, backend.NetworkError("db", err)
+	}
+	return nil, &backend.BusyError{Holders: []backend.Holder{{Owner: backend.Owner{Kind: backend.Foreign, Reason: "the table is locked"}}}}
+}
+
+func (lockedTable) Wait(ctx context.Context) error {
+	defer retry.Sent(ctx, "db").Progressed()
+	return contend.Sleep(ctx, time.Second)
+}
+
+func (lockedTable) Withdraw(context.Context) {}
+
+func TestBusyTestLockGetsAPromptVerdict(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		began := time.Now()
+		checks := Examine(t.Context(), lockedTable{new(memorytest.Server).Open("")}, jobs)
+		wantCheck(t, checks, "take", backend.Fail, "the table is locked")
+		if took := time.Since(began); took > acquireLimit+time.Second {
+			t.Errorf("the verdict took %v", took)
+		}
 	})
 }
 

@@ -3,6 +3,7 @@ package doctor
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/google/uuid"
@@ -47,6 +48,8 @@ func (d *doctor) try(ctx context.Context) (backend.Lease, bool) {
 }
 
 func (d *doctor) take(ctx context.Context) (backend.Hold, error) {
+	ctx, giveUp := context.WithCancelCause(ctx)
+	defer giveUp(nil)
 	brief, cancel := retry.WithBudget(ctx, acquireLimit)
 	defer cancel()
 	req := d.request()
@@ -56,7 +59,27 @@ func (d *doctor) take(ctx context.Context) (backend.Hold, error) {
 			cancel()
 		}
 	}
-	return d.b.Acquire(brief, req)
+	var stillBusy error
+	req.Waiting = func(w backend.Wait) error {
+		stillBusy = busyTestLock(w.Holders)
+		// The budget alone wouldn't end the wait, because each answer that the lock is still busy gives its time back.
+		time.AfterFunc(acquireLimit, func() { giveUp(context.DeadlineExceeded) })
+		return nil
+	}
+	hold, err := d.b.Acquire(brief, req)
+	if stillBusy != nil && errors.Is(err, context.DeadlineExceeded) {
+		return nil, stillBusy
+	}
+	return hold, err
+}
+
+// busyTestLock returns the error for a wait for the test lock that has timed out.
+func busyTestLock(holders []backend.Holder) error {
+	msg := fmt.Sprintf("the test lock %s was busy, and dlock did not get it within %s", probeName, text.Exact(acquireLimit))
+	if len(holders) > 0 && holders[0].Owner.Reason != "" {
+		msg += ": " + holders[0].Owner.Reason
+	}
+	return errors.New(msg)
 }
 
 func (d *doctor) request() backend.Request {
