@@ -94,23 +94,31 @@ func (b *Backend) logIn(ctx context.Context, config *mysql.Config) (*session, er
 	return s, err
 }
 
-// proxyVersion is the version that ProxySQL announces by default, whatever its servers have.
-const proxyVersion = "5.5.30"
+// proxyVersion is what ProxySQL announces by default, whatever its servers have. It may accept a variable that they don't know,
+// so a successful SET proves nothing there.
+const proxyVersion = "8.0.11"
 
-// setUp checks the server's version, sets the variables of the connection, and reads where it leads.
+// setUp prepares a new connection. The version in the greeting saves a round trip, but a proxy can announce any version there. So
+// setUp asks the server if that version is in doubt, or doesn't work.
 func (s *session) setUp(ctx context.Context) error {
-	text := s.net.version
-	if strings.HasPrefix(text, proxyVersion) {
-		row, err := s.one(ctx, "SHOW VARIABLES LIKE 'version'")
-		if err != nil {
+	if announced := parseVersion(s.net.version); !announced.tooOld() && !strings.HasPrefix(s.net.version, proxyVersion) {
+		if err := s.configure(ctx, announced); number(err) != noSuchVariable {
 			return err
 		}
-		text = row.text(1)
 	}
-	v := parseVersion(text)
+	row, err := s.one(ctx, "SHOW VARIABLES LIKE 'version'")
+	if err != nil {
+		return err
+	}
+	v := parseVersion(row.text(1))
 	if v.tooOld() {
 		return s.b.refuse(backend.ErrUnavailable, fmt.Sprintf("%%s is version %d.%d. dlock needs MySQL 8.0 or MariaDB 10.6", v.major, v.minor))
 	}
+	return s.configure(ctx, v)
+}
+
+// configure sets the variables of the connection, and reads where it leads.
+func (s *session) configure(ctx context.Context, v version) error {
 	s.returning = v.mariadb
 	s.idleLimit = s.b.patience(idleLimit).Round(time.Second) // the server is idle while an answer and the next request travel
 	row, err := s.one(ctx, v.settings(s.idleLimit)+"; SELECT CONNECTION_ID(), CONCAT_WS(' ', @@hostname, @@port, @@server_id)")

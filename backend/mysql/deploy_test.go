@@ -3,6 +3,7 @@
 package mysql
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"path/filepath"
@@ -14,6 +15,7 @@ import (
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/daemon"
 	"github.com/dlock/dlock/backend/backendtest/mysqltest"
+	"github.com/dlock/dlock/backend/backendtest/relay"
 	"github.com/dlock/dlock/backend/internal/testhelp/impatient"
 )
 
@@ -116,10 +118,25 @@ func TestOldServers(t *testing.T) {
 		}
 	}
 	server := mysqltest.Start(t)
-	m := newPatchingMeter(t, server.Addr(), func(b []byte) { copy(b[strings.Index(string(b), "10.11"):], "10.01") })
-	_, err := use(t, through(m.addr(), "mode=table")).Acquire(t.Context(), backendtest.NoWait(exclusive("j")))
+	old := relay.Rewrite(t, server.Addr(), relay.Replies, server.Conn("d").One("SELECT LEFT(VERSION(), 6)"), "5.7.44")
+	_, err := use(t, through(old, "tls=false")).Acquire(t.Context(), backendtest.NoWait(exclusive("j")))
 	if !errors.Is(err, backend.ErrUnavailable) || !strings.Contains(err.Error(), "dlock needs MySQL 8.0 or MariaDB 10.6") {
 		t.Errorf("%v", err)
+	}
+}
+
+func TestProxyAnnouncesAnotherVersion(t *testing.T) {
+	t.Parallel()
+	server := mysqltest.Start(t)
+	for _, announced := range []string{"5.5.30", "5.7.44", "8.0.11", "8.4.2", "10.2.1-MariaDB", "proxy"} {
+		t.Run(announced, func(t *testing.T) {
+			m := newPatchingMeter(t, server.Addr(), func(greeting []byte) {
+				version, _, _ := bytes.Cut(greeting[5:], []byte{0})
+				copy(version, announced+strings.Repeat("-", len(version)))
+			})
+			req := backendtest.NoWait(exclusive("j"))
+			backendtest.MustRelease(t, backendtest.MustAcquire(t, use(t, through(m.addr(), "")), req))
+		})
 	}
 }
 

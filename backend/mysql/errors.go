@@ -16,17 +16,18 @@ import (
 
 // Numbers of server errors.
 const (
-	wrongPassword = 1045
-	tableExists   = 1050
-	noSuchColumn  = 1054
-	columnExists  = 1060
-	noSuchThread  = 1094
-	accessRefused = 1142
-	noSuchTable   = 1146
-	lockWait      = 1205
-	interrupted   = 1317
-	wouldWait     = 3572
-	cannotConvert = 3854
+	wrongPassword  = 1045
+	tableExists    = 1050
+	noSuchColumn   = 1054
+	columnExists   = 1060
+	noSuchThread   = 1094
+	accessRefused  = 1142
+	noSuchTable    = 1146
+	noSuchVariable = 1193
+	lockWait       = 1205
+	interrupted    = 1317
+	wouldWait      = 3572
+	cannotConvert  = 3854
 )
 
 // Messages that have several causes. Each contains the address of the server.
