@@ -45,7 +45,7 @@ func (a *Acquisition) JoinOuter(ctx context.Context, script proc.Process, subshe
 		return backend.Grant{}, nil, err
 	}
 	if step, ok := hold.(stepHold); ok {
-		endStep(ctx, step.step) // this process is about to end. The outer step stands for the script
+		withdrawStep(ctx, step.step) // this process is about to end. The outer step stands for the script
 	}
 	if acquire.OnlyJobHolds(h.Token) { // there is no outer step
 		return backend.Grant{}, nil, &acquire.ParentError{Holder: h}

@@ -63,11 +63,12 @@ func beginStep(ctx context.Context, step *schedule.Step, seen *backend.PeriodRec
 	for again := true; ; again = false {
 		unlisted := await(ctx, held.AbandonAfter, func(ctx context.Context) error { return step.Begin(ctx, seen) })
 		if errors.Is(unlisted, backend.ErrRevoked) {
+			withdrawStep(ctx, step) // an earlier attempt may have stored it
 			return nil, unlisted
 		}
 		hold, err := borrow()
 		if err != nil {
-			endStep(ctx, step)
+			withdrawStep(ctx, step)
 			return nil, err
 		}
 		if again && backend.Retryable(unlisted) {
@@ -80,10 +81,10 @@ func beginStep(ctx context.Context, step *schedule.Step, seen *backend.PeriodRec
 	}
 }
 
-// endStep removes a step that has not started. If that fails, a release only takes longer.
-func endStep(ctx context.Context, step *schedule.Step) {
+// withdrawStep removes a step that has not started. If that fails, a release only takes longer.
+func withdrawStep(ctx context.Context, step *schedule.Step) {
 	scope := cleanup.From(ctx)
-	scope.Run(ctx, retry.Outlast(scope.Outage), func(ctx context.Context) bool { return await(ctx, 0, step.End) == nil })
+	scope.Run(ctx, retry.Outlast(scope.Outage), func(ctx context.Context) bool { return await(ctx, 0, step.Withdraw) == nil })
 }
 
 // Renew extends the lease, unless the steps were asked to stop.

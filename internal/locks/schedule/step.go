@@ -22,11 +22,29 @@ type Step struct {
 
 	writing sync.Mutex
 	ended   bool
+	writes  *writeWatch
+}
+
+// writeWatch is a store that notes whether any write through it may have taken effect.
+type writeWatch struct {
+	backend.PeriodStore
+	mayHaveWritten bool
+}
+
+// SwapPeriod implements backend.PeriodStore.
+func (w *writeWatch) SwapPeriod(ctx context.Context, name string, old backend.PeriodRecord, text []byte, keep time.Duration) (bool, error) {
+	swapped, err := w.PeriodStore.SwapPeriod(ctx, name, old, text, keep)
+	if !backend.Unchanged(err) { // even a conflict may leave the write on some of Redlock's servers
+		w.mayHaveWritten = true
+	}
+	return swapped, err
 }
 
 // New returns a step that needs up to grace to stop. It sends no request.
 func (s Steps) New(id uint32, grace time.Duration) *Step {
-	return &Step{steps: s, entry: step{Holder: s.holder, ID: id, Grace: grace}}
+	writes := &writeWatch{PeriodStore: s.place.store}
+	s.place.store = writes
+	return &Step{steps: s, writes: writes, entry: step{Holder: s.holder, ID: id, Grace: grace}}
 }
 
 // Begin stores the step. seen is a record that the caller has just read, or nil. After Stop, the error is a backend.ErrRevoked.
@@ -71,7 +89,7 @@ func (s *Step) Check(ctx context.Context) error {
 	if err = cmp.Or(err, s.stopped(rec)); err != nil {
 		return err
 	}
-	if slices.Contains(rec.Steps, s.entry) || s.isCounted(rec) || !s.writing.TryLock() {
+	if s.isIn(rec) || !s.writing.TryLock() {
 		return nil
 	}
 	defer s.writing.Unlock()
@@ -89,13 +107,48 @@ func (s *Step) End(ctx context.Context) error {
 	defer s.writing.Unlock()
 	s.ended = true
 	return s.steps.update(ctx, nil, backend.MaxTTL, func(rec *record) error {
-		rec.Steps = slices.DeleteFunc(rec.Steps, func(e step) bool { return e == s.entry })
-		if s.isCounted(*rec) {
-			rec.Unlisted = rec.Unlisted.without(s.entry.ID)
-		}
+		s.removeFrom(rec)
 		return nil
 	})
 }
+
+var errNeverStored = errors.New("the step was never stored")
+
+// Withdraw is End for a step whose command has not started, often because the service refuses writes. It keeps trying until ctx
+// ends only if the step may be in the record. Otherwise its write merely makes a delayed one of Begin fail, which is worth
+// no more than StepBudget.
+func (s *Step) Withdraw(ctx context.Context) error {
+	s.writing.Lock()
+	defer s.writing.Unlock()
+	if !s.writes.mayHaveWritten {
+		return nil
+	}
+	var missingSince time.Time
+	err := s.steps.update(ctx, nil, backend.MaxTTL, func(rec *record) error {
+		switch {
+		case s.isIn(*rec):
+			s.removeFrom(rec)
+		case missingSince.IsZero():
+			missingSince = time.Now()
+		case time.Since(missingSince) >= StepBudget:
+			return errNeverStored
+		}
+		return nil
+	})
+	if errors.Is(err, errNeverStored) {
+		return nil
+	}
+	return err
+}
+
+func (s *Step) removeFrom(rec *record) {
+	rec.Steps = slices.DeleteFunc(rec.Steps, func(e step) bool { return e == s.entry })
+	if s.isCounted(*rec) {
+		rec.Unlisted = rec.Unlisted.without(s.entry.ID)
+	}
+}
+
+func (s *Step) isIn(rec record) bool { return slices.Contains(rec.Steps, s.entry) || s.isCounted(rec) }
 
 func (s *Step) isCounted(rec record) bool {
 	return rec.Unlisted.ID != 0 && uint32(rec.Unlisted.ID) == s.counted.Load()

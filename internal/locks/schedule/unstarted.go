@@ -3,6 +3,7 @@ package schedule
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/dlock/dlock/internal/patience"
 	"github.com/dlock/dlock/internal/retry"
@@ -11,19 +12,23 @@ import (
 // Unstarted stores that dlock could not start the command of a periodic job, and exits with this code. The period stays
 // unused. Unstarted needs no lock. If the name is in doubt, it stores nothing unless the lock has a job already.
 func (j *Job) Unstarted(ctx context.Context, exitCode int, nameInDoubt bool) error {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	// A person who has mistyped the command should not wait long for a service that is not there.
-	ctx, answered := retry.AfterSilence(ctx, max(patience.Reading, retry.Outlast(j.outage)), func() { cancel(context.DeadlineExceeded) })
-	defer answered()
+	if err := j.reach(ctx); err != nil {
+		return err
+	}
 	return j.update(ctx, j.limit, func(rec *record, r request) error {
-		answered()
 		if nameInDoubt && len(rec.group()) == 0 {
 			return nil
 		}
 		rec.noteUnstarted(r, exitCode)
 		return nil
 	})
+}
+
+// reach waits briefly until the record can be read. A person who has mistyped the command should not wait long for a service
+// that doesn't work.
+func (j *Job) reach(ctx context.Context) error {
+	budget := max(patience.Reading, retry.Outlast(j.outage))
+	return j.place.update(ctx, budget, func(*record, time.Time) (bool, error) { return false, nil })
 }
 
 // Undo gives the period back, since the command did not start and dlock exits with this code. Call it also after an error
