@@ -50,7 +50,7 @@ func (s *session) hides(ctx context.Context, names []string) (bool, error) {
 	if err != nil || policies[0] == nil {
 		return false, err
 	}
-	statement := fmt.Sprintf(anyHidden, policies.text(0)) // not for session.text, which would change names in the condition
+	statement := onPrimary + fmt.Sprintf(anyHidden, policies.text(0)) // not for session.text, which would change names in the condition
 	args := [][]byte{[]byte(s.b.opts.Namespace), []byte(strings.Join(names, "\n"))}
 	rows, err := s.request(ctx, func(ctx context.Context) *pgconn.Result {
 		return s.conn.ExecParams(ctx, statement, args, nil, nil, nil).Read()

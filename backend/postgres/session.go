@@ -111,12 +111,16 @@ func (s *session) await(answer <-chan *pgconn.Result, answered func()) {
 	}
 }
 
+// onPrimary keeps Pgpool-II from sending a statement to a standby. It only works at the very start.
+const onPrimary = "/*NO LOAD BALANCE*/ "
+
 // text returns a statement as it is sent. That of a waiter starts with its channel, see listeners.
 func (s *session) text(statement string) string {
+	comment := onPrimary
 	if s.channel != "" {
-		statement = "/* " + s.channel + " */ " + statement
+		comment = "/* " + s.channel + " */ "
 	}
-	return s.b.opts.addSchema(statement)
+	return comment + s.b.opts.addSchema(statement)
 }
 
 // exec runs statements without values.
