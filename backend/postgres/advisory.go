@@ -42,6 +42,22 @@ const (
 		AND database = (SELECT oid FROM pg_database WHERE datname = current_database())`
 )
 
+// advisoryTry is the answer to tryAdvisory.
+type advisoryTry struct {
+	held bool
+	key  int64
+}
+
+func decodeAdvisoryTry(v values) advisoryTry { return advisoryTry{held: v.is(0), key: v.number(1)} }
+
+// decodeAdvisoryHolder decodes a row of advisoryHolders.
+func decodeAdvisoryHolder(v values) backend.Holder {
+	return backend.Holder{
+		Owner: backend.Owner{Kind: backend.Foreign, User: v.text(0), Host: v.text(1), Command: v.text(2)},
+		Mode:  backend.Mode{Kind: backend.Exclusive}, Held: -1,
+	}
+}
+
 // acquireBoth takes the lock in the table, and then the advisory lock.
 func (b *Backend) acquireBoth(ctx context.Context, req backend.Request) (backend.Hold, error) {
 	if err := b.Limits().Check(req); err != nil {
@@ -79,7 +95,7 @@ func (b *Backend) acquireBoth(ctx context.Context, req backend.Request) (backend
 
 // refusePooler returns an error behind a pooler, since an advisory lock belongs to a session of the server.
 func (s *session) refusePooler(ctx context.Context) error {
-	row, err := s.one(ctx, loadNone)
+	row, err := queryRow(ctx, s, decodeLockRow, loadNone)
 	if err != nil {
 		return err
 	}
@@ -164,11 +180,11 @@ func (l *advisoryLock) take(ctx context.Context, req backend.Request) error {
 }
 
 func (l *advisoryLock) try(ctx context.Context, s *session) error {
-	row, err := s.one(ctx, fmt.Sprintf(tryAdvisory, l.suffix), l.name)
+	row, err := queryRow(ctx, s, decodeAdvisoryTry, fmt.Sprintf(tryAdvisory, l.suffix), l.name)
 	if err != nil {
 		return err
 	}
-	l.key, l.held = row.number(1), row.is(0)
+	l.key, l.held = row.key, row.held
 	if !l.held {
 		return errAdvisoryBusy
 	}
@@ -181,7 +197,7 @@ func (l *advisoryLock) wait(ctx context.Context, s *session) error {
 	if err != nil && !slices.Contains([]string{lockNotAvailable, cancelled, deadlock}, code(err)) {
 		return err
 	}
-	l.held = len(rows) == 1 && rows[0].is(0)
+	l.held = len(rows) == 1 && decodeBool(rows[0])
 	if !l.held {
 		return errAdvisoryBusy
 	}
@@ -197,7 +213,7 @@ func (l *advisoryLock) release(ctx context.Context) <-chan error {
 				return nil
 			}
 			l.held = false
-			_, err := s.one(ctx, fmt.Sprintf(freeAdvisory, l.suffix), l.name)
+			_, err := queryRow(ctx, s, decodeBool, fmt.Sprintf(freeAdvisory, l.suffix), l.name)
 			return err
 		})
 	}()
@@ -205,14 +221,8 @@ func (l *advisoryLock) release(ctx context.Context) <-chan error {
 }
 
 // advisoryHolders describes the sessions that have the advisory lock.
-func (s *session) advisoryHolders(ctx context.Context, name string) (list []backend.Holder) {
-	rows, err := s.query(ctx, advisoryHolders, name)
-	for _, row := range rows {
-		list = append(list, backend.Holder{
-			Owner: backend.Owner{Kind: backend.Foreign, User: row.text(0), Host: row.text(1), Command: row.text(2)},
-			Mode:  backend.Mode{Kind: backend.Exclusive}, Held: -1,
-		})
-	}
+func (s *session) advisoryHolders(ctx context.Context, name string) []backend.Holder {
+	list, err := queryRows(ctx, s, decodeAdvisoryHolder, advisoryHolders, name)
 	if err != nil || len(list) == 0 { // it has just ended
 		list = []backend.Holder{{Owner: backend.Owner{Kind: backend.Foreign}, Mode: backend.Mode{Kind: backend.Exclusive}, Held: -1}}
 	}

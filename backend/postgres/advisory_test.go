@@ -98,7 +98,7 @@ func TestVersionsAdvisory(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer script.end()
-	if _, err := script.one(t.Context(), "SELECT pg_advisory_lock(hashtext($1))", "j"); err != nil {
+	if _, err := script.query(t.Context(), "SELECT pg_advisory_lock(hashtext($1))", "j"); err != nil {
 		t.Fatal(err)
 	}
 	busy := backendtest.MustBeBusy(t, b, exclusive("j"))
@@ -111,7 +111,7 @@ func TestVersionsAdvisory(t *testing.T) {
 	if err := cancelled.Err(t); !errors.Is(err, context.Canceled) {
 		t.Errorf("cancelled: %v", err)
 	}
-	if _, err := script.one(t.Context(), "SELECT pg_advisory_unlock_all()"); err != nil {
+	if _, err := script.query(t.Context(), "SELECT pg_advisory_unlock_all()"); err != nil {
 		t.Fatal(err)
 	}
 	h = waiter.Hold(t)

@@ -33,12 +33,20 @@ type serverState struct {
 	mayUse, otherTables       bool
 }
 
+func (s *session) decodeServerState(v values) serverState {
+	return serverState{
+		now: time.UnixMicro(v.number(0)), pooled: v.number(1) != s.processID(), standby: v.is(2), readOnly: v.text(3) == "on",
+		idleSession: v.text(4), idleInTx: v.text(5), syncCommit: v.text(6), fsync: v.text(7), maxConnections: int(v.number(8)),
+		hasTable: v.text(9) != "", mayCreate: v.is(10), mayUse: v.is(11), otherTables: v.is(12), webRoles: v.text(13),
+	}
+}
+
 // Check looks at the settings of the server and at the rights of the user.
 func (b *Backend) Check(ctx context.Context, _ time.Duration) (checks []backend.Check) {
 	err := b.with(ctx, func(ctx context.Context, s *session) error {
-		row, err := s.one(ctx, inspectServer, b.opts.Schema)
+		state, err := queryRow(ctx, s, s.decodeServerState, inspectServer, b.opts.Schema)
 		if err == nil {
-			checks = append(b.checks(newServerState(row, s.processID())), s.checkStandbys(ctx))
+			checks = append(b.checks(state), s.checkStandbys(ctx))
 		}
 		return err
 	})
@@ -49,14 +57,6 @@ func (b *Backend) Check(ctx context.Context, _ time.Duration) (checks []backend.
 		checks = append(checks, b.checkPrimaries(ctx))
 	}
 	return checks
-}
-
-func newServerState(row values, pid int64) serverState {
-	return serverState{
-		now: time.UnixMicro(row.number(0)), pooled: row.number(1) != pid, standby: row.is(2), readOnly: row.text(3) == "on",
-		idleSession: row.text(4), idleInTx: row.text(5), syncCommit: row.text(6), fsync: row.text(7), maxConnections: int(row.number(8)),
-		hasTable: row.text(9) != "", mayCreate: row.is(10), mayUse: row.is(11), otherTables: row.is(12), webRoles: row.text(13),
-	}
 }
 
 func (b *Backend) checks(s serverState) []backend.Check {

@@ -17,19 +17,27 @@ const inspectStandbys = `SELECT (SELECT count(*) FROM pg_stat_replication
 		WHERE NOT EXISTS (SELECT FROM pg_replication_slots WHERE active_pid = pid AND slot_type = 'logical')),
 	current_setting('synchronous_standby_names') <> '' AND current_setting('synchronous_commit') NOT IN ('off', 'local')`
 
+// standbys is the answer to inspectStandbys.
+type standbys struct {
+	count       int64
+	synchronous bool
+}
+
+func decodeStandbys(v values) standbys { return standbys{count: v.number(0), synchronous: v.is(1)} }
+
 // checkStandbys says what a failover, or the loss of a standby, does to locks.
 func (s *session) checkStandbys(ctx context.Context) backend.Check {
 	const check = "failover"
-	row, err := s.one(ctx, inspectStandbys)
+	found, err := queryRow(ctx, s, decodeStandbys, inspectStandbys)
 	if err != nil {
 		return backend.Good(check, "this user cannot see the standbys. A failover to an asynchronous one may let two jobs run")
 	}
-	switch standbys, synchronous := row.number(0), row.is(1); {
-	case synchronous:
+	switch {
+	case found.synchronous:
 		return backend.Good(check, "commits wait for a synchronous standby, so a failover to it keeps the locks. Jobs are stopped if none answers for too long")
-	case standbys > 0:
+	case found.count > 0:
 		return backend.Problem(check, backend.Warn, "set synchronous_standby_names and synchronous_commit = on. Jobs then depend on a standby too",
-			"asynchronous standbys (%d): a failover may lose a lock, so that two jobs run", standbys)
+			"asynchronous standbys (%d): a failover may lose a lock, so that two jobs run", found.count)
 	}
 	return backend.Good(check, "no standby is connected")
 }
@@ -51,6 +59,16 @@ func (b *Backend) checkPrimaries(ctx context.Context) backend.Check {
 	return backend.Good(check, "no two servers accept writes")
 }
 
+const readInstance = "SELECT " + isReadOnly + ", extract(epoch FROM pg_postmaster_start_time())"
+
+// instance is the answer to readInstance.
+type instance struct {
+	readOnly bool
+	started  string
+}
+
+func decodeInstance(v values) instance { return instance{readOnly: v.is(0), started: v.text(1)} }
+
 // describePrimary returns the server with its timeline, and the time of its start. Both are empty unless it accepts writes.
 func (b *Backend) describePrimary(ctx context.Context, host pq.ConfigMultihost) (server, start string) {
 	ctx, cancel := retry.WithTimeout(ctx, retry.ShortTimeout)
@@ -61,9 +79,9 @@ func (b *Backend) describePrimary(ctx context.Context, host pq.ConfigMultihost) 
 	}
 	defer s.end()
 	_ = s.identify(ctx) // a former primary is an error, but has its timeline
-	row, err := s.one(ctx, "SELECT "+isReadOnly+", extract(epoch FROM pg_postmaster_start_time())")
-	if err != nil || row.is(0) {
+	row, err := queryRow(ctx, s, decodeInstance, readInstance)
+	if err != nil || row.readOnly {
 		return "", ""
 	}
-	return fmt.Sprintf("%s (timeline %d)", s.server, s.timeline.number), row.text(1)
+	return fmt.Sprintf("%s (timeline %d)", s.server, s.timeline.number), row.started
 }

@@ -125,10 +125,7 @@ func TestVersionsTLS(t *testing.T) {
 // ask returns the only value of a query.
 func ask(t *testing.T, b *Backend, query string) (answer string, err error) {
 	err = b.with(t.Context(), func(_ context.Context, s *session) error {
-		row, err := s.one(t.Context(), query)
-		if err == nil {
-			answer = row.text(0)
-		}
+		answer, err = queryRow(t.Context(), s, decodeText, query)
 		return err
 	})
 	return answer, err

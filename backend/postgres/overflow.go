@@ -23,34 +23,43 @@ const (
 		"AND name IN (SELECT $2::text || E'\\x01' || key FROM unnest(string_to_array(split_part($3, ';', 2), ',')) AS key))"
 )
 
+// writtenEntry is the answer to addEntry and updateEntry.
+type writtenEntry struct {
+	ahead int
+	found bool
+}
+
+func decodeWrittenEntry(v values) writtenEntry {
+	return writtenEntry{ahead: int(v.number(0)), found: v.is(1)}
+}
+
+// decodeEntry decodes a row of readEntries.
+func decodeEntry(v values) record.Entry { return record.Entry{Key: v.text(0), Text: v[1]} }
+
 // Room returns how many waiters are in the row of the lock. The row is rewritten for each hand-over.
 func (st store) Room() int { return 8 }
 
 // Add inserts the row of an entry.
 func (st store) Add(ctx context.Context, name string, e record.Entry) (int, error) {
-	ahead, _, err := st.writeEntry(ctx, addEntry, name, e)
-	return ahead, err
+	written, err := st.writeEntry(ctx, addEntry, name, e)
+	return written.ahead, err
 }
 
 // Update changes the row of an entry.
 func (st store) Update(ctx context.Context, name string, e record.Entry) (int, bool, error) {
-	ahead, found, err := st.writeEntry(ctx, updateEntry, name, e)
+	written, err := st.writeEntry(ctx, updateEntry, name, e)
 	if code(err) == undefinedTable {
 		err = nil
 	}
-	return ahead, found, err
+	return written.ahead, written.found, err
 }
 
-func (st store) writeEntry(ctx context.Context, statement, name string, e record.Entry) (ahead int, found bool, err error) {
+func (st store) writeEntry(ctx context.Context, statement, name string, e record.Entry) (written writtenEntry, err error) {
 	err = st.b.with(ctx, func(ctx context.Context, s *session) error {
-		row, err := s.one(ctx, statement, st.b.opts.Namespace, name, e.Key, string(e.Text))
-		if err != nil {
-			return err
-		}
-		ahead, found = int(row.number(0)), row.is(1)
-		return nil
+		written, err = queryRow(ctx, s, decodeWrittenEntry, statement, st.b.opts.Namespace, name, e.Key, string(e.Text))
+		return err
 	})
-	return ahead, found, err
+	return written, err
 }
 
 // Remove deletes the row of an entry.
@@ -66,10 +75,7 @@ func (st store) Remove(ctx context.Context, name, key string) (found bool, err e
 // Entries reads the rows of entries.
 func (st store) Entries(ctx context.Context, name, after string, n int) (list []record.Entry, err error) {
 	err = st.b.with(ctx, func(ctx context.Context, s *session) error {
-		rows, err := s.query(ctx, readEntries, st.b.opts.Namespace, name, after, strconv.Itoa(n))
-		for _, row := range rows {
-			list = append(list, record.Entry{Key: row.text(0), Text: row[1]})
-		}
+		list, err = queryRows(ctx, s, decodeEntry, readEntries, st.b.opts.Namespace, name, after, strconv.Itoa(n))
 		return err
 	})
 	return list, err

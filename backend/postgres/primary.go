@@ -28,6 +28,17 @@ const (
 		"system_identifier FROM pg_control_system()"
 )
 
+// serverRole is the answer to readRole.
+type serverRole struct {
+	readOnly bool
+	timeline timeline
+}
+
+func decodeRole(v values) serverRole {
+	number, _ := strconv.ParseUint(v.text(1), 16, 32) // 0 if it is unknown
+	return serverRole{readOnly: v.is(0), timeline: timeline{cluster: v.text(2), number: number}}
+}
+
 // connectPrimary returns a session on the newest primary among the servers of the URL. A former primary that boots again
 // accepts writes too, so the first answer proves nothing. Among equals, the order of the URL decides.
 func (b *Backend) connectPrimary(ctx context.Context) (*session, error) {
@@ -138,21 +149,20 @@ func (b *Backend) connectCandidate(ctx context.Context, host pq.ConfigMultihost)
 
 // identify reads the role and the timeline of the server.
 func (s *session) identify(ctx context.Context) error {
-	row, err := s.one(ctx, readRole)
+	row, err := queryRow(ctx, s, decodeRole, readRole)
 	if backend.Unchanged(err) { // some hosted services refuse the question about the timeline
-		row, err = s.one(ctx, "SELECT "+isReadOnly+", NULL, NULL")
+		row, err = queryRow(ctx, s, decodeRole, "SELECT "+isReadOnly+", NULL, NULL")
 	}
 	switch {
 	case err != nil:
 		return err
-	case row.is(0) && s.b.opts.Server.TargetSessionAttrs == pq.TargetSessionAttrsAny:
+	case row.readOnly && s.b.opts.Server.TargetSessionAttrs == pq.TargetSessionAttrsAny:
 		s.readOnly = true
 		return nil
-	case row.is(0):
+	case row.readOnly:
 		return &backend.ServiceError{Msg: fmt.Sprintf(noPrimary, s.b.opts.address()), Kind: backend.ErrUnavailable, Err: errStandby, Unchanged: true}
 	}
-	number, _ := strconv.ParseUint(row.text(1), 16, 32) // 0 if it is unknown
-	s.timeline = timeline{row.text(2), number}
+	s.timeline = row.timeline
 	if newest := s.b.newest.get(); s.timeline.before(newest) {
 		return unchanged(fmt.Sprintf("%s is a former primary: it is on timeline %d, and another server was on timeline %d. Stop it",
 			s.server, s.timeline.number, newest.number))

@@ -46,16 +46,16 @@ func (b *Backend) checkVisible(ctx context.Context, names ...string) error {
 }
 
 func (s *session) hides(ctx context.Context, names []string) (bool, error) {
-	policies, err := s.one(ctx, readPolicies)
-	if err != nil || policies[0] == nil {
+	condition, err := queryRow(ctx, s, decodeText, readPolicies)
+	if err != nil || condition == "" {
 		return false, err
 	}
-	statement := onPrimary + fmt.Sprintf(anyHidden, policies.text(0)) // not for session.text, which would change names in the condition
+	statement := onPrimary + fmt.Sprintf(anyHidden, condition) // not for session.text, which would change names in the condition
 	args := [][]byte{[]byte(s.b.opts.Namespace), []byte(strings.Join(names, "\n"))}
 	rows, err := s.request(ctx, func(ctx context.Context) *pgconn.Result {
 		return s.conn.ExecParams(ctx, statement, args, nil, nil, nil).Read()
 	})
-	return len(rows) == 1 && rows[0].is(0), err
+	return len(rows) == 1 && decodeBool(rows[0]), err
 }
 
 // unseen returns the locks in the answer to Inspect that show no sign of a row. An empty answer stands for any lock.

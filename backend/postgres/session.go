@@ -3,8 +3,6 @@ package postgres
 import (
 	"cmp"
 	"context"
-	"errors"
-	"strconv"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
@@ -156,28 +154,4 @@ func (s *session) query(ctx context.Context, statement string, args ...string) (
 	return s.request(ctx, func(ctx context.Context) *pgconn.Result {
 		return s.conn.ExecParams(ctx, text, params, nil, nil, nil).Read()
 	})
-}
-
-// one runs a statement that returns one row.
-func (s *session) one(ctx context.Context, statement string, args ...string) (values, error) {
-	rows, err := s.query(ctx, statement, args...)
-	if err != nil {
-		return nil, err
-	}
-	if len(rows) != 1 {
-		return nil, s.b.translate(errors.New("the server did not answer with one row"))
-	}
-	return rows[0], nil
-}
-
-// values are the columns of one row as text, or nil for NULL.
-type values [][]byte
-
-func (v values) text(i int) string { return string(v[i]) }
-func (v values) is(i int) bool     { return v.text(i) == "t" }
-
-// number returns column i, or 0 if it is not a number.
-func (v values) number(i int) int64 {
-	n, _ := strconv.ParseInt(v.text(i), 10, 64)
-	return n
 }

@@ -57,38 +57,88 @@ const (
 	usualSwap = updateRow + answered // the most frequent Swap
 )
 
+// lockRow has the columns with which the rows of all loads and swaps begin.
+type lockRow struct {
+	text     []byte // nil if the row is missing or huge
+	isHuge   bool
+	version  string
+	now      record.Time
+	pid      int64 // of the server process that has answered
+	overflow bool
+}
+
+func decodeLockRow(v values) lockRow {
+	return lockRow{
+		text:     v[0],
+		isHuge:   v[0] == nil && v[1] != nil,
+		version:  v.text(1),
+		now:      record.Time(v.number(2)),
+		pid:      v.number(3),
+		overflow: v.is(4),
+	}
+}
+
+// loadedRow is the answer to loadOne and loadNone.
+type loadedRow struct {
+	lockRow
+	readOnly bool
+}
+
+func decodeLoaded(v values) loadedRow { return loadedRow{lockRow: decodeLockRow(v), readOnly: v.is(5)} }
+
+// listedRow is a row of loadAll and loadMany.
+type listedRow struct {
+	lockRow
+	name     string
+	readOnly bool
+}
+
+func decodeListed(v values) listedRow {
+	return listedRow{lockRow: decodeLockRow(v), name: v.text(5), readOnly: v.is(6)}
+}
+
+// swappedRow is the answer to a Swap.
+type swappedRow struct {
+	lockRow
+	changed bool
+}
+
+func decodeSwapped(v values) swappedRow {
+	return swappedRow{lockRow: decodeLockRow(v), changed: v.is(5)}
+}
+
 // Load reads the row of a lock. Only Inspect accepts the answer of a standby, which may lack the last changes.
 func (st store) Load(ctx context.Context, name string) (d record.Document, err error) {
 	err = st.b.with(ctx, func(ctx context.Context, s *session) error {
-		row, err := s.one(ctx, loadOne, st.b.opts.Namespace, name)
+		row, err := queryRow(ctx, s, decodeLoaded, loadOne, st.b.opts.Namespace, name)
 		noTable := code(err) == undefinedTable
 		if noTable {
-			row, err = s.one(ctx, loadNone)
+			row, err = queryRow(ctx, s, decodeLoaded, loadNone)
 		}
 		if err != nil {
 			return err
 		}
-		if row.is(5) {
+		if row.readOnly {
 			s.leaveStandby()
 		}
-		if row.is(5) && !purposeOf(ctx).inspecting {
-			if reader, err := s.one(ctx, isReader); err == nil && reader.is(0) {
+		if row.readOnly && !purposeOf(ctx).inspecting {
+			if reader, err := queryRow(ctx, s, decodeBool, isReader); err == nil && reader {
 				return st.b.fromServer(&pgconn.PgError{Code: insufficientPrivilege, Message: "it may only read"})
 			}
 			return unchanged(fmt.Sprintf(readOnly, st.b.opts.address()))
 		}
-		d = s.document(row)
+		d = s.document(row.lockRow)
 		d.NoTable = noTable
 		return nil
 	})
 	return d, err
 }
 
-// document reads the columns of a row, and notes whether a pooler is between us and the server.
-func (s *session) document(row values) record.Document {
-	s.b.pooled.Store(row.number(3) != s.processID())
-	d := record.Document{Text: row[0], Version: row.text(1), Now: record.Time(row.number(2)), Overflow: row.is(4)}
-	if row[0] == nil && row[1] != nil {
+// document returns the document in a row, and notes whether a pooler is between us and the server.
+func (s *session) document(row lockRow) record.Document {
+	s.b.pooled.Store(row.pid != s.processID())
+	d := record.Document{Text: row.text, Version: row.version, Now: row.now, Overflow: row.overflow}
+	if row.isHuge {
 		d.Err = errHugeRecord
 	}
 	return d
@@ -120,10 +170,10 @@ func (st store) Swap(ctx context.Context, name string, old record.Document, c re
 		ctx = p.in(ctx)
 	}
 	err = st.b.with(ctx, func(ctx context.Context, s *session) error {
-		row, err := s.one(ctx, statement, args...)
+		row, err := queryRow(ctx, s, decodeSwapped, statement, args...)
 		if code(err) == undefinedTable && old.Version == "" {
 			if err = s.createTable(ctx); err == nil {
-				row, err = s.one(ctx, statement, args...)
+				row, err = queryRow(ctx, s, decodeSwapped, statement, args...)
 			}
 		}
 		if code(err) == serializationFailure || code(err) == deadlock || code(err) == undefinedTable {
@@ -132,8 +182,9 @@ func (st store) Swap(ctx context.Context, name string, old record.Document, c re
 		if err != nil {
 			return s.explainLock(ctx, err)
 		}
-		d = s.document(row)
-		if swapped = row.is(5); swapped {
+		d = s.document(row.lockRow)
+		swapped = row.changed
+		if swapped {
 			d.Text, d.Version, d.Err = c.Text, version, nil
 			st.b.wrote.Store(true)
 		} else if d.Version == old.Version { // it was changed while the statement waited, and the new row is not visible yet
@@ -155,7 +206,7 @@ func (s *session) explainLock(ctx context.Context, err error) error {
 	if code(err) != lockNotAvailable {
 		return err
 	}
-	if row, failed := s.one(ctx, "SELECT EXISTS (SELECT FROM pg_stat_activity WHERE wait_event = 'SyncRep')"); failed == nil && row.is(0) {
+	if waits, failed := queryRow(ctx, s, decodeBool, "SELECT EXISTS (SELECT FROM pg_stat_activity WHERE wait_event = 'SyncRep')"); failed == nil && waits {
 		return unchanged(s.server + " cannot commit, since no synchronous standby answers (synchronous_standby_names)")
 	}
 	return err
@@ -173,19 +224,19 @@ func (st store) LoadMany(ctx context.Context, names []string) (map[string]record
 
 func (st store) list(ctx context.Context, statement string, args ...string) (list map[string]record.Document, err error) {
 	err = st.b.with(ctx, func(ctx context.Context, s *session) error {
-		rows, err := s.query(ctx, statement, args...)
+		rows, err := queryRows(ctx, s, decodeListed, statement, args...)
 		if err != nil && code(err) != undefinedTable {
 			return err
 		}
-		if len(rows) > 0 && rows[0].is(6) {
+		if len(rows) > 0 && rows[0].readOnly {
 			s.leaveStandby()
 		}
 		overflows, waited := map[string]bool{}, false
 		for _, row := range rows {
-			if lock, _, isEntry := strings.Cut(row.text(5), separator); isEntry {
+			if lock, _, isEntry := strings.Cut(row.name, separator); isEntry {
 				overflows[lock] = true
 			}
-			waited = waited || row.is(4) || bytes.Contains(row[0], []byte(`"queue"`))
+			waited = waited || row.overflow || bytes.Contains(row.text, []byte(`"queue"`))
 		}
 		var alive map[string]bool
 		if waited || len(overflows) > 0 {
@@ -193,11 +244,10 @@ func (st store) list(ctx context.Context, statement string, args ...string) (lis
 		}
 		list = make(map[string]record.Document, len(rows))
 		for _, row := range rows {
-			name := row.text(5)
-			if lock, _ := record.LockName(name); backend.CheckName(lock) == nil {
-				d := s.document(row)
-				d.Overflow, d.Alive = d.Overflow || overflows[name], alive
-				list[name] = d
+			if lock, _ := record.LockName(row.name); backend.CheckName(lock) == nil {
+				d := s.document(row.lockRow)
+				d.Overflow, d.Alive = d.Overflow || overflows[row.name], alive
+				list[row.name] = d
 			}
 		}
 		return nil

@@ -100,9 +100,9 @@ func (b *Backend) listeningSession(ctx context.Context, channel string) (*sessio
 // a pooler, use another account, or share its connection.
 func (s *session) listeners(ctx context.Context) map[string]bool {
 	alive := map[string]bool{}
-	rows, _ := s.query(ctx, `SELECT substr(query, 10, 36) FROM pg_stat_activity WHERE left(query, 9) = '/* dlock_'`) // if this fails, none is known
-	for _, row := range rows {
-		alive[row.text(0)] = true
+	tokens, _ := queryRows(ctx, s, decodeText, `SELECT substr(query, 10, 36) FROM pg_stat_activity WHERE left(query, 9) = '/* dlock_'`) // if this fails, none is known
+	for _, token := range tokens {
+		alive[token] = true
 	}
 	return alive
 }
