@@ -78,7 +78,7 @@ func TestAnswersOfGetLock(t *testing.T) {
 		got    bool
 		err    error
 	}{{int64(1), true, nil}, {int64(0), false, nil}, {nil, false, backend.ErrUnavailable}} {
-		if got, err := s.gotLock(values{tt.answer}, 0); got != tt.got || !errors.Is(err, tt.err) {
+		if got, err := s.gotLock(decodeLockResult(values{tt.answer})); got != tt.got || !errors.Is(err, tt.err) {
 			t.Errorf("%v: %v, %v", tt.answer, got, err)
 		}
 	}

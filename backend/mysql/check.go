@@ -23,6 +23,18 @@ func (b *Backend) Check(ctx context.Context, _ time.Duration) []backend.Check {
 	return checks
 }
 
+const databaseQuery = "SELECT " + nowMicro + ", COUNT(*) FROM information_schema.TABLES WHERE TABLE_SCHEMA = DATABASE() AND TABLE_NAME <> ?"
+
+// databaseState is the answer to databaseQuery.
+type databaseState struct {
+	now         time.Time
+	otherTables int64
+}
+
+func decodeDatabase(v values) databaseState {
+	return databaseState{now: time.UnixMicro(v.number(0)), otherTables: v.number(1)}
+}
+
 func (b *Backend) check(ctx context.Context) ([]backend.Check, error) {
 	s, err := b.connect(ctx) // a parked connection may have other settings
 	if err != nil {
@@ -37,17 +49,17 @@ func (b *Backend) check(ctx context.Context) ([]backend.Check, error) {
 	if err != nil {
 		return nil, err
 	}
-	v, err := s.one(ctx, "SELECT "+nowMicro+", COUNT(*) FROM information_schema.TABLES WHERE TABLE_SCHEMA = DATABASE() AND TABLE_NAME <> ?", table)
+	db, err := queryRow(ctx, s, decodeDatabase, databaseQuery, table)
 	if err != nil {
 		return nil, err
 	}
 	return []backend.Check{
 		checkWritable(global), checkDurability(global), b.checkCluster(global), s.checkReplica(ctx), s.checkFailover(ctx),
-		checkDatabase(v.number(1)), s.checkColumns(ctx),
+		checkDatabase(db.otherTables), s.checkColumns(ctx),
 		s.checkSession(own, "session", ""), s.checkSession(own, "wait_timeout", "wait_timeout"),
 		s.checkSession(own, "lock wait", "innodb_lock_wait", "lock_wait", "idle_"), s.checkSession(own, "isolation", "tx_", "transaction_"),
 		checkConnections(own),
-		backend.ClockCheck(time.UnixMicro(v.number(0)), time.Now()),
+		backend.ClockCheck(db.now, time.Now()),
 	}, nil
 }
 
@@ -84,8 +96,8 @@ func (s *session) variables(ctx context.Context, scope string) (settings, error)
 
 func newSettings(rows []values) settings {
 	v := settings{}
-	for _, r := range rows {
-		v[strings.ToLower(r.text(0))] = strings.ToLower(r.text(1))
+	for _, r := range decodeEach(rows, decodeVariable) {
+		v[strings.ToLower(r.name)] = strings.ToLower(r.text)
 	}
 	return v
 }

@@ -22,10 +22,8 @@ import (
 func ask(t *testing.T, address, query string) (answer string, err error) {
 	t.Helper()
 	err = use(t, address).with(t.Context(), func(_ context.Context, s *session) error {
-		v, err := s.one(t.Context(), query)
-		if err == nil {
-			answer = v.text(len(v) - 1)
-		}
+		lastColumn := func(v values) string { return v.text(len(v) - 1) }
+		answer, err = queryRow(t.Context(), s, lastColumn, query)
 		return err
 	})
 	return answer, err

@@ -106,26 +106,36 @@ func (s *session) setUp(ctx context.Context) error {
 			return err
 		}
 	}
-	row, err := s.one(ctx, "SHOW VARIABLES LIKE 'version'")
+	actual, err := queryRow(ctx, s, decodeVariable, "SHOW VARIABLES LIKE 'version'")
 	if err != nil {
 		return err
 	}
-	v := parseVersion(row.text(1))
+	v := parseVersion(actual.text)
 	if v.tooOld() {
 		return s.b.refuse(backend.ErrUnavailable, fmt.Sprintf("%%s is version %d.%d. dlock needs MySQL 8.0 or MariaDB 10.6", v.major, v.minor))
 	}
 	return s.configure(ctx, v)
 }
 
+const identityQuery = "SELECT CONNECTION_ID(), CONCAT_WS(' ', @@hostname, @@port, @@server_id)"
+
+// identity is the answer to identityQuery.
+type identity struct {
+	connection uint64
+	server     string
+}
+
+func decodeIdentity(v values) identity { return identity{connection: v.unsigned(0), server: v.text(1)} }
+
 // configure sets the variables of the connection, and reads where it leads.
 func (s *session) configure(ctx context.Context, v version) error {
 	s.returning = v.mariadb
 	s.idleLimit = s.b.patience(idleLimit).Round(time.Second) // the server is idle while an answer and the next request travel
-	row, err := s.one(ctx, v.settings(s.idleLimit)+"; SELECT CONNECTION_ID(), CONCAT_WS(' ', @@hostname, @@port, @@server_id)")
+	row, err := queryRow(ctx, s, decodeIdentity, v.settings(s.idleLimit)+"; "+identityQuery)
 	if err != nil {
 		return err
 	}
-	s.direct, s.server = uint32(row.unsigned(0)) == s.net.id, row.text(1)
+	s.direct, s.server = uint32(row.connection) == s.net.id, row.server
 	return nil
 }
 

@@ -49,7 +49,7 @@ func FuzzRow(f *testing.F) {
 	f.Add("", `[{}]`, "null", int64(1), int64(1), int64(1), "0")
 	f.Add("t", `null`, "7", int64(0), int64(253402214400e6), int64(0), "-1")
 	f.Fuzz(func(t *testing.T, token, holders, lastRun string, now, at, ttl int64, version string) {
-		st := parse(values{now, int64(3), version, version, token, holders, lastRun, at, at, ttl})
+		st := parse(decodeStored(values{now, int64(3), version, version, token, holders, lastRun, at, at, ttl}))
 		if (len(st.Holders) > 0) != (token != "") {
 			t.Fatalf("%q, %q: %+v", token, holders, st)
 		}

@@ -55,7 +55,7 @@ func (in *inspection) read(ctx context.Context, names []string) error {
 		lock := in.lock(w.Name)
 		lock.Waiters = append(lock.Waiters, backend.Waiter{Owner: w.Owner, Mode: w.Mode, Waiting: w.now.Sub(w.Since), Alive: true})
 	}
-	add := func(rows []values) error { return in.add(ctx, rows) }
+	add := func(rows []values) error { return in.add(ctx, decodeEach(rows, decodeScanned)) }
 	namespaces := []string{s.b.opts.Namespace, s.b.periodNS()}
 	err = s.scan(ctx, columns("last_run")+", ns", namespaces, names, add)
 	if number(err) == noSuchColumn { // the table of the first release
@@ -93,33 +93,46 @@ func (s *session) scan(ctx context.Context, columns string, namespaces, names []
 		case len(rows) < batchSize:
 			namespaces, after = namespaces[1:], ""
 		default:
-			after = rows[batchSize-1].text(0)
+			after = scannedName(rows[batchSize-1])
 		}
 	}
 	return nil
 }
 
+func scannedName(v values) string { return v.text(0) }
+
 // oneOf returns a condition with a placeholder for each element of a list that isn't empty.
 func oneOf(list []string) string { return "IN (?" + strings.Repeat(", ?", len(list)-1) + ")" }
 
-// add adds a batch of rows with locks and periods. Their last column is the namespace.
-func (in *inspection) add(ctx context.Context, rows []values) error {
-	var locks []values
+// scannedRow is a lock or a period, as inspection.read selects it.
+type scannedRow struct {
+	name string
+	storedRow
+	ns string
+}
+
+func decodeScanned(v values) scannedRow {
+	return scannedRow{name: scannedName(v), storedRow: decodeStored(v[1:]), ns: v.text(1 + columnCount)}
+}
+
+// add adds a batch of rows with locks and periods.
+func (in *inspection) add(ctx context.Context, rows []scannedRow) error {
+	var locks []scannedRow
 	for _, row := range rows {
-		if v := row[1:]; v.text(colMore) == in.s.b.opts.Namespace {
+		if row.ns == in.s.b.opts.Namespace {
 			locks = append(locks, row)
 		} else {
-			in.lock(row.text(0)).Period = new(parsePeriod(values{v[colNow], v[colVersion], v[colHolders]}))
+			in.lock(row.name).Period = new(row.period())
 		}
 	}
 	return in.addLocks(ctx, locks)
 }
 
 // addLocks adds the locks in a batch of rows.
-func (in *inspection) addLocks(ctx context.Context, rows []values) error {
+func (in *inspection) addLocks(ctx context.Context, rows []scannedRow) error {
 	states, doubtful := make([]*state, len(rows)), []string(nil)
-	for i, v := range rows {
-		states[i] = parse(v[1:])
+	for i, row := range rows {
+		states[i] = parse(row.storedRow)
 		doubtful = append(doubtful, states[i].doubtful()...)
 	}
 	alive, err := in.s.alive(ctx, doubtful)
@@ -127,7 +140,7 @@ func (in *inspection) addLocks(ctx context.Context, rows []values) error {
 		return err
 	}
 	for i, st := range states {
-		lock := in.lock(rows[i].text(0))
+		lock := in.lock(rows[i].name)
 		if lock.Err = st.newer; lock.Err != nil {
 			continue
 		}
@@ -154,7 +167,7 @@ func (in *inspection) isRevoked(ctx context.Context, token string) (revoked bool
 		in.revoked = map[string]bool{}
 		err = in.s.scan(ctx, "version", []string{revokedNS}, nil, func(rows []values) error {
 			for _, v := range rows {
-				in.revoked[v.text(0)] = true
+				in.revoked[scannedName(v)] = true
 			}
 			return nil
 		})

@@ -55,11 +55,11 @@ var errUntrustedID = errors.New("the ID of the connection cannot be trusted")
 
 // killHolder closes the connection of a holder. So its named locks are free.
 func (s *session) killHolder(ctx context.Context, token string) error {
-	v, err := s.one(ctx, "SELECT IS_USED_LOCK(?)", aliveLock(token))
-	if err != nil || v.null(0) {
+	user, err := queryRow(ctx, s, decodeLockResult, "SELECT IS_USED_LOCK(?)", aliveLock(token))
+	if err != nil || user.null {
 		return err
 	}
-	if id := v.unsigned(0); s.direct && id > 1 {
+	if id := user.value; s.direct && id > 1 {
 		return s.kill(ctx, id)
 	}
 	return &backend.ServiceError{

@@ -63,12 +63,12 @@ func (s *session) alive(ctx context.Context, tokens []string) (map[string]bool, 
 		for i, token := range batch {
 			names[i] = aliveLock(token)
 		}
-		v, err := s.callEach(ctx, "IS_USED_LOCK(?)", names)
+		users, err := s.callEach(ctx, "IS_USED_LOCK(?)", names)
 		if err != nil {
 			return nil, err
 		}
 		for i, token := range batch {
-			alive[token] = !v.null(i)
+			alive[token] = !users[i].null
 		}
 	}
 	return alive, nil

@@ -41,13 +41,13 @@ func (b *Backend) maintain() {
 // has not changed. A new row starts with a larger fencing token, which is the time in microseconds.
 func (s *session) sweep(ctx context.Context) error {
 	old := fmt.Sprintf("%s - INTERVAL %d SECOND", now, int(sweepAge.Seconds()))
-	rows, err := s.query(ctx, "SELECT ns, name FROM "+table+" WHERE version < "+nowMicro+" AND updated_at < "+old+
+	decodeID := func(v values) lockID { return lockID{ns: v.text(0), name: v.text(1)} }
+	ids, err := queryRows(ctx, s, decodeID, "SELECT ns, name FROM "+table+" WHERE version < "+nowMicro+" AND updated_at < "+old+
 		" AND (token = '' OR expires < "+old+") LIMIT "+fmt.Sprint(sweepBatch))
 	if err != nil {
 		return err
 	}
-	for _, v := range rows {
-		id := lockID{ns: v.text(0), name: v.text(1)}
+	for _, id := range ids {
 		st, err := s.load(ctx, id) // the server's clock may have been set forward
 		if errors.Is(err, backend.ErrNewerFormat) {
 			continue

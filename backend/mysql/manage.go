@@ -149,10 +149,8 @@ func (s *session) loadUnused(ctx context.Context, id lockID) (*state, error) {
 // Requests implements backend.Counter.
 func (b *Backend) Requests(ctx context.Context) (n uint64, err error) {
 	err = b.with(ctx, func(ctx context.Context, s *session) error {
-		v, err := s.one(ctx, "SHOW GLOBAL STATUS LIKE 'Questions'")
-		if err == nil {
-			n = v.unsigned(1)
-		}
+		questions, err := queryRow(ctx, s, decodeVariable, "SHOW GLOBAL STATUS LIKE 'Questions'")
+		n = questions.number
 		return err
 	})
 	return n, err

@@ -158,7 +158,7 @@ func (c *markConn) update(take, release []string, ping bool) (err error) {
 			return err
 		}
 		for i, name := range names {
-			if got.number(i) == 1 { // otherwise a waiter has it, and the holder wakes that one
+			if got[i].granted() { // otherwise a waiter has it, and the holder wakes that one
 				c.taken[name] = true
 			}
 		}

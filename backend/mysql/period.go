@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/backend/record"
 )
 
 var _ backend.PeriodStore = (*Backend)(nil)
@@ -24,29 +25,42 @@ func (b *Backend) LoadPeriod(ctx context.Context, name string) (p backend.Period
 		return p, err
 	}
 	err = b.withLock(ctx, name, func(ctx context.Context, s *session) error {
-		v, err := s.one(ctx, "SELECT "+periodColumns+", "+writable+" FROM (SELECT 1 AS one) AS one LEFT JOIN "+table+" ON ns = ? AND name = ?", b.periodNS(), name)
+		row, err := queryRow(ctx, s, decodePeriod,
+			"SELECT "+nowMicro+", version, holders, "+writable+" FROM (SELECT 1 AS one) AS one LEFT JOIN "+table+" ON ns = ? AND name = ?", b.periodNS(), name)
 		if number(err) == noSuchTable {
-			v, err = s.one(ctx, "SELECT "+nowMicro+", NULL, NULL, "+writable)
+			row, err = queryRow(ctx, s, decodePeriod, "SELECT "+nowMicro+", NULL, NULL, "+writable)
 		}
 		if err != nil {
 			return err
 		}
-		if v.number(3) != 1 { // a replica may lack the last start
+		if !row.writable { // a replica may lack the last start
 			return s.isReplica()
 		}
-		p = parsePeriod(v)
+		p = row.period
 		return nil
 	})
 	return p, err
 }
 
-// periodColumns are the columns that parsePeriod expects.
-const periodColumns = nowMicro + ", version, holders"
+// periodRow is the answer to the statement of LoadPeriod.
+type periodRow struct {
+	period   backend.PeriodRecord
+	writable bool
+}
 
-func parsePeriod(v values) backend.PeriodRecord {
-	p := backend.PeriodRecord{Now: time.UnixMicro(v.number(0)), Version: v.text(1)}
-	if text := v.text(2); text != "" {
-		p.Text = []byte(text)
+func decodePeriod(v values) periodRow {
+	row := storedRow{now: record.Time(v.number(0)), exists: !v.null(1), version: v.unsigned(1), holders: v.text(2)}
+	return periodRow{period: row.period(), writable: v.is(3)}
+}
+
+// period returns the record in a row of periodNS.
+func (r storedRow) period() backend.PeriodRecord {
+	p := backend.PeriodRecord{Now: time.UnixMicro(int64(r.now))}
+	if r.exists {
+		p.Version = strconv.FormatUint(r.version, 10)
+	}
+	if r.holders != "" {
+		p.Text = []byte(r.holders)
 	}
 	return p
 }

@@ -46,6 +46,20 @@ const pingInterval = time.Second
 // lateSignals limits how often lockRow tries again because a late signal to wake up has interrupted it.
 const lateSignals = 20
 
+// lockedRow is the answer to the statements of lockRow.
+type lockedRow struct {
+	isOurs    bool
+	aliveLock lockResult
+	counts    statementCounts
+}
+
+func decodeLocked(rows []values) lockedRow {
+	if len(rows) == 0 {
+		return lockedRow{}
+	}
+	return lockedRow{isOurs: rows[0].is(0), aliveLock: decodeLockResult(rows[0][1:]), counts: parseCounts(rows[1:])}
+}
+
 // lockRow locks the row in a new transaction. The holder is already in the row.
 func (a *acquisition) lockRow(ctx context.Context, g granted) (backend.Hold, error) {
 	s, ttl := a.s, a.req.TTL.Truncate(time.Second) // wait_timeout has no fractions
@@ -56,15 +70,17 @@ func (a *acquisition) lockRow(ctx context.Context, g granted) (backend.Hold, err
 	setting := fmt.Sprintf("SET wait_timeout = %d, autocommit = 0", int(ttl.Seconds())) // the next statement starts the transaction
 	lockIt := fmt.Sprintf("SELECT token = ? AND expires = %s, %s FROM %s%s FOR UPDATE", never, getLock, table, byKey)
 	args := []any{g.holder.Token, alive, alive, g.lock.ns, g.lock.name}
-	var rows []values
+	var locked lockedRow
 	var err error
 	for range lateSignals {
+		var rows []values
 		rows, err = a.queryAll(ctx, statement{text: setting}, statement{lockIt, args}, statement{text: countStatements})
-		if number(err) != interrupted && (len(rows) == 0 || !rows[0].null(1)) { // an interrupted GET_LOCK returns NULL
+		locked = decodeLocked(rows)
+		if number(err) != interrupted && !locked.aliveLock.null { // an interrupted GET_LOCK returns NULL
 			break
 		}
 	}
-	if err == nil && (len(rows) == 0 || rows[0].number(0) != 1 || rows[0].number(1) != 1) { // an earlier connection of this request still has the alive lock
+	if err == nil && (!locked.isOurs || !locked.aliveLock.granted()) { // an earlier connection of this request still has the alive lock
 		err = a.b.queueLockTaken()
 	}
 	if err != nil {
@@ -77,7 +93,7 @@ func (a *acquisition) lockRow(ctx context.Context, g granted) (backend.Hold, err
 	keepCtx, stop := context.WithCancel(context.Background())
 	t := &transaction{
 		granted: g, s: s, lost: make(chan error, 1), renewals: make(chan chan<- renewal), stop: stop, stopped: make(chan struct{}),
-		open: &tableWatch{atStart: parseCounts(rows[1:])}, ended: sync.OnceFunc(a.b.holders.free),
+		open: &tableWatch{atStart: locked.counts}, ended: sync.OnceFunc(a.b.holders.free),
 	}
 	go t.keep(keepCtx)
 	return t, nil
@@ -115,27 +131,41 @@ func (t *transaction) keep(ctx context.Context) {
 	}
 }
 
+const pingQuery = "SELECT CONNECTION_ID(), (SELECT token FROM " + table + byKey + "), (SELECT holders FROM " + table + byKey + "), " + writable
+
+// pingRow is the answer to pingQuery.
+type pingRow struct {
+	connection uint64
+	token      string
+	revoked    bool
+	revoker    string
+	writable   bool
+}
+
+func decodePing(v values) pingRow {
+	return pingRow{connection: v.unsigned(0), token: v.text(1), revoked: !v.null(2), revoker: v.text(2), writable: v.is(3)}
+}
+
 // ping asks whether the connection is still the same, and whether the lock was revoked or has vanished.
 func (t *transaction) ping(ctx context.Context) error {
-	v, err := t.s.one(ctx, "SELECT CONNECTION_ID(), (SELECT token FROM "+table+byKey+"), (SELECT holders FROM "+table+byKey+"), "+writable,
-		t.lock.ns, t.lock.name, revokedNS, t.holder.Token)
+	row, err := queryRow(ctx, t.s, decodePing, pingQuery, t.lock.ns, t.lock.name, revokedNS, t.holder.Token)
 	if err == nil {
-		err = t.s.identify(v.unsigned(0))
+		err = t.s.identify(row.connection)
 	}
 	if err == nil {
 		err = t.giveWay(ctx)
 	}
 	switch {
-	case number(err) == noSuchTable, err == nil && v.text(1) != t.holder.Token:
+	case number(err) == noSuchTable, err == nil && row.token != t.holder.Token:
 		return fmt.Errorf("%w on %s: its row was deleted or replaced, as by a restore", backend.ErrLost, t.b.opts.address())
 	case err != nil && (t.s.broken || !backend.Retryable(err)):
 		t.s.close()
 		return fmt.Errorf("%w: its connection is lost (%v)", backend.ErrLost, err)
 	case err != nil:
 		return err
-	case !v.null(2):
-		return backend.RevokedBy(v.text(2))
-	case v.number(3) != 1: // the new primary does not see this connection
+	case row.revoked:
+		return backend.RevokedBy(row.revoker)
+	case !row.writable: // the new primary does not see this connection
 		return t.s.isReplica()
 	}
 	return nil

@@ -16,23 +16,22 @@ type process struct {
 
 // processes returns the connections that meet a condition, or all. MySQL refuses to read information_schema.PROCESSLIST
 // while any statement contains a character such as an emoji. SHOW works then, but has no conditions.
-func (s *session) processes(ctx context.Context, condition string, value any) (list []process, err error) {
-	rows, err := s.query(ctx, "SELECT ID, STATE, INFO, "+nowMicro+" FROM information_schema.PROCESSLIST WHERE "+condition, value)
-	for _, v := range rows {
-		list = append(list, process{v.unsigned(0), v.text(1), v.text(2), record.Time(v.number(3))})
+func (s *session) processes(ctx context.Context, condition string, value any) ([]process, error) {
+	decodeSelected := func(v values) process {
+		return process{id: v.unsigned(0), state: v.text(1), statement: v.text(2), now: record.Time(v.number(3))}
 	}
+	list, err := queryRows(ctx, s, decodeSelected, "SELECT ID, STATE, INFO, "+nowMicro+" FROM information_schema.PROCESSLIST WHERE "+condition, value)
 	if number(err) != cannotConvert {
 		return list, err
 	}
-	clock, err := s.one(ctx, "SELECT "+nowMicro)
+	clock, err := queryRow(ctx, s, decodeNumber, "SELECT "+nowMicro)
 	if err != nil {
 		return nil, err
 	}
-	rows, err = s.query(ctx, "SHOW FULL PROCESSLIST")
-	for _, v := range rows {
-		list = append(list, process{v.unsigned(0), v.text(6), v.text(7), record.Time(clock.number(0))})
+	decodeShown := func(v values) process {
+		return process{id: v.unsigned(0), state: v.text(6), statement: v.text(7), now: record.Time(clock)}
 	}
-	return list, err
+	return queryRows(ctx, s, decodeShown, "SHOW FULL PROCESSLIST")
 }
 
 // process returns the connection with this ID, or nil.

@@ -21,11 +21,10 @@ func (a *acquisition) checkRestart(ctx context.Context) error {
 	if !r.possible && r.before.Left() == 0 {
 		return nil
 	}
-	v, err := a.s.one(ctx, "SHOW GLOBAL STATUS LIKE 'Uptime'")
+	uptime, err := a.s.uptime(ctx)
 	if err != nil {
 		return err
 	}
-	uptime := time.Duration(v.number(1)) * time.Second // rounded either way
 	if r.possible && uptime-time.Second <= a.b.clock().Sub(a.seen.read) {
 		r.before = a.lost
 		r.before.Vanished()
@@ -34,7 +33,7 @@ func (a *acquisition) checkRestart(ctx context.Context) error {
 		return nil
 	}
 	written, err := a.s.query(ctx, "SELECT 1 FROM "+table+byKey+" AND updated_at >= "+now+" - INTERVAL ? SECOND",
-		a.lock.ns, a.lock.name, v.number(1)+1)
+		a.lock.ns, a.lock.name, int64(uptime/time.Second)+1)
 	if len(written) > 0 {
 		r.before = contend.LastSeen{}
 	}
@@ -42,4 +41,10 @@ func (a *acquisition) checkRestart(ctx context.Context) error {
 		return nil
 	}
 	return err
+}
+
+// uptime returns how long the server has been running, rounded up or down to seconds.
+func (s *session) uptime(ctx context.Context) (time.Duration, error) {
+	seconds, err := queryRow(ctx, s, decodeVariable, "SHOW GLOBAL STATUS LIKE 'Uptime'")
+	return time.Duration(seconds.number) * time.Second, err
 }

@@ -29,42 +29,73 @@ type state struct {
 	marked     bool             // somebody has the shared mark
 }
 
-// columns returns the columns that parse expects, with this expression for the last run.
+// columns returns the columns of a storedRow, with this expression for the last run.
 func columns(lastRun string) string {
 	return nowMicro + ", CONNECTION_ID(), version, fence, token, holders, " + lastRun + ", " + micro("since") + ", " + micro("expires") + ", ttl_us"
 }
 
-// Positions in columns.
-const (
-	colNow = iota
-	colConnection
-	colVersion
-	colFence
-	colToken
-	colHolders
-	colLastRun
-	colSince
-	colExpires
-	colTTL
-	colMore // the first one that a statement adds
-)
+// columnCount is the number of columns in a storedRow. Some statements add more.
+const columnCount = 10
+
+// storedRow is a row of the table, as columns selects it.
+type storedRow struct {
+	now        record.Time
+	connection uint64
+	exists     bool // otherwise the fields below are zero
+	version    uint64
+	fence      uint64
+	token      string
+	holders    string
+	lastRun    string
+	since      record.Time
+	expires    record.Time
+	ttl        time.Duration
+}
+
+func decodeStored(v values) storedRow {
+	return storedRow{
+		now:        record.Time(v.number(0)),
+		connection: v.unsigned(1),
+		exists:     !v.null(2),
+		version:    v.unsigned(2),
+		fence:      v.unsigned(3),
+		token:      v.text(4),
+		holders:    v.text(5),
+		lastRun:    v.text(6),
+		since:      record.Time(v.number(7)),
+		expires:    record.Time(v.number(8)),
+		ttl:        time.Duration(v.number(9)) * time.Microsecond,
+	}
+}
+
+// readRow is the answer to the statement of read.
+type readRow struct {
+	storedRow
+	writable   bool
+	marked     bool
+	namedLocks []lockResult
+}
+
+func decodeRead(v values) readRow {
+	more := v[columnCount:]
+	return readRow{storedRow: decodeStored(v), writable: more.is(0), marked: !more.null(1), namedLocks: decodeLockResults(more[2:])}
+}
 
 // read reads a lock, and takes those named locks that are free. Without a table the lock has no row. It refuses a
 // replica, which may lack the last changes.
 func (s *session) read(ctx context.Context, id lockID, namedLocks ...string) (*state, error) {
-	const colWritable, colMark, colNamedLocks = colMore, colMore + 1, colMore + 2
 	more, args := ", "+writable+", IS_USED_LOCK(?)", []any{id.sharedMark()}
 	for _, name := range namedLocks {
 		more, args = more+", "+getLock, append(args, name, name)
 	}
-	query := func() ([]values, error) { // the join returns one row even if the table does not contain the lock
-		return s.query(ctx, "SELECT "+columns(s.b.lastRun())+more+" FROM (SELECT 1 AS one) AS one LEFT JOIN "+table+" ON ns = ? AND name = ?",
+	query := func() ([]readRow, error) { // the join returns one row even if the table does not contain the lock
+		return queryRows(ctx, s, decodeRead, "SELECT "+columns(s.b.lastRun())+more+" FROM (SELECT 1 AS one) AS one LEFT JOIN "+table+" ON ns = ? AND name = ?",
 			append(args, id.ns, id.name)...)
 	}
 	rows, err := query()
 	switch number(err) {
 	case noSuchTable:
-		rows, err = s.query(ctx, "SELECT "+nowMicro+", CONNECTION_ID()"+strings.Repeat(", NULL", colMore-colVersion)+more, args...)
+		rows, err = queryRows(ctx, s, decodeRead, "SELECT "+nowMicro+", CONNECTION_ID()"+strings.Repeat(", NULL", columnCount-2)+more, args...)
 	case noSuchColumn:
 		if err = s.upgrade(ctx); err == nil {
 			rows, err = query()
@@ -76,16 +107,17 @@ func (s *session) read(ctx context.Context, id lockID, namedLocks ...string) (*s
 	if len(rows) != 1 { // the table has no primary key
 		return nil, s.b.refuse(backend.ErrUnavailable, wrongTable)
 	}
-	if rows[0].number(colWritable) != 1 {
+	row := rows[0]
+	if !row.writable {
 		return nil, s.isReplica()
 	}
-	st, err := s.parse(rows[0])
+	st, err := s.parse(row.storedRow)
 	if err != nil {
 		return nil, err
 	}
-	st.marked = !rows[0].null(colMark)
-	for i := range namedLocks {
-		got, err := s.gotLock(rows[0], colNamedLocks+i)
+	st.marked = row.marked
+	for _, result := range row.namedLocks {
+		got, err := s.gotLock(result)
 		if err != nil {
 			return nil, err
 		}
@@ -94,12 +126,12 @@ func (s *session) read(ctx context.Context, id lockID, namedLocks ...string) (*s
 	return st, nil
 }
 
-// parse returns the state in columns that this connection has just read.
-func (s *session) parse(v values) (*state, error) {
-	if err := s.identify(v.unsigned(colConnection)); err != nil {
+// parse returns the state in a row that this connection has just read.
+func (s *session) parse(row storedRow) (*state, error) {
+	if err := s.identify(row.connection); err != nil {
 		return nil, err
 	}
-	st := parse(v)
+	st := parse(row)
 	st.read = s.b.clock()
 	return st, st.newer
 }
@@ -119,16 +151,16 @@ const sharedToken = "*"
 // endless is the end of a lease that ends with its connection, in microseconds since 1970.
 const endless record.Time = 253402214400e6
 
-// parse returns the state in columns. If the lock has one exclusive holder, the columns count for
+// parse returns the state in a row. If the lock has one exclusive holder, the columns count for
 // its lease, since SQL programs read and write them. Otherwise the list of holders counts.
-func parse(v values) *state {
-	st := &state{now: record.Time(v.number(colNow))}
-	if v.null(colVersion) {
+func parse(row storedRow) *state {
+	st := &state{now: row.now}
+	if !row.exists {
 		return st
 	}
-	st.exists, st.version, st.Fence = true, v.unsigned(colVersion), v.unsigned(colFence)
-	token := v.text(colToken)
-	lastErr, holdersErr := decodeColumn(v.text(colLastRun), &st.Last), decodeColumn(v.text(colHolders), &st.Holders)
+	st.exists, st.version, st.Fence = true, row.version, row.fence
+	token := row.token
+	lastErr, holdersErr := decodeColumn(row.lastRun, &st.Last), decodeColumn(row.holders, &st.Holders)
 	for _, err := range []error{lastErr, holdersErr} {
 		if errors.Is(err, backend.ErrNewerFormat) {
 			st.newer = err
@@ -148,8 +180,9 @@ func parse(v values) *state {
 		st.Holders = []record.Holder{{Token: token, Mode: backend.Mode{Kind: backend.Exclusive}, Owner: backend.Owner{Kind: backend.Foreign}}}
 	}
 	if h := &st.Holders[0]; h.Token == token {
-		h.Fence, h.Since, h.TTL = st.Fence, record.Time(v.number(colSince)), time.Duration(v.number(colTTL))*time.Microsecond
-		if h.Expires = record.Time(v.number(colExpires)); h.Expires >= endless {
+		h.Fence, h.Since, h.TTL = st.Fence, row.since, row.ttl
+		h.Expires = row.expires
+		if h.Expires >= endless {
 			h.Expires = 0
 		}
 	}
@@ -223,11 +256,12 @@ func (s *session) remove(ctx context.Context, id lockID, edit func(*state) error
 	if err := s.change(ctx, id, edit); err != nil {
 		return err
 	}
-	v, err := s.one(ctx, "SELECT RELEASE_ALL_LOCKS(), IS_USED_LOCK(?)", id.queueLock)
+	decodeWaiter := func(v values) uint64 { return v.unsigned(1) }
+	firstWaiter, err := queryRow(ctx, s, decodeWaiter, "SELECT RELEASE_ALL_LOCKS(), IS_USED_LOCK(?)", id.queueLock)
 	if err != nil {
 		s.close() // the server releases the named locks then, and the waiter looks at the lock later
 	} else {
-		s.wake(ctx, v.unsigned(1))
+		s.wake(ctx, firstWaiter)
 	}
 	return nil
 }

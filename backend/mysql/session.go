@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -101,25 +100,31 @@ func report(sent retry.Request, statement string, err error) {
 	}
 }
 
-// one runs a statement that returns one row.
-func (s *session) one(ctx context.Context, statement string, args ...any) (values, error) {
-	rows, err := s.query(ctx, statement, args...)
-	if err != nil {
-		return nil, err
-	}
-	if len(rows) != 1 {
-		return nil, s.failed(fmt.Errorf("%d rows instead of one", len(rows)))
-	}
-	return rows[0], nil
+// lockResult is what a function for named locks returns.
+type lockResult struct {
+	null  bool   // GET_LOCK has failed, or IS_USED_LOCK has found the lock free
+	value uint64 // for IS_USED_LOCK, the ID of a connection
 }
 
-// callEach calls a function of the server for each named lock, and returns a column for each.
-func (s *session) callEach(ctx context.Context, function string, names []string) (values, error) {
+// granted reports whether GET_LOCK has taken the lock.
+func (r lockResult) granted() bool { return r.value == 1 }
+
+func decodeLockResult(v values) lockResult { return lockResult{null: v.null(0), value: v.unsigned(0)} }
+
+func decodeLockResults(v values) (list []lockResult) {
+	for column := range slices.Chunk(v, 1) {
+		list = append(list, decodeLockResult(column))
+	}
+	return list
+}
+
+// callEach calls a function of the server for each named lock, and returns each result.
+func (s *session) callEach(ctx context.Context, function string, names []string) ([]lockResult, error) {
 	args := make([]any, len(names))
 	for i, name := range names {
 		args[i] = name
 	}
-	return s.one(ctx, "SELECT "+function+strings.Repeat(", "+function, len(names)-1), args...)
+	return queryRow(ctx, s, decodeLockResults, "SELECT "+function+strings.Repeat(", "+function, len(names)-1), args...)
 }
 
 // failed translates an error. If the outcome is unknown, the connection cannot be used again.
@@ -153,13 +158,13 @@ func (s *session) identify(id uint64) error {
 // serverID returns the server's ID of the connection.
 func (s *session) serverID() uint64 { return cmp.Or(s.id, uint64(s.net.id)) }
 
-// gotLock returns the answer of GET_LOCK in column i.
-func (s *session) gotLock(v values, i int) (bool, error) {
-	if v.null(i) {
+// gotLock reports whether GET_LOCK has succeeded.
+func (s *session) gotLock(r lockResult) (bool, error) {
+	if r.null {
 		return false, &backend.ServiceError{Msg: s.b.opts.address() + " could not use a named lock (GET_LOCK returned NULL)",
 			Kind: backend.ErrUnavailable, Err: errRefused, Unchanged: true}
 	}
-	return v.number(i) == 1, nil
+	return r.granted(), nil
 }
 
 // unlock releases the named locks of the connection.
@@ -185,35 +190,4 @@ func (s *session) close() {
 		s.broken = true
 		_ = s.conn.Close() // the server notices in any case
 	}
-}
-
-// values are the columns of one row.
-type values []driver.Value
-
-// null reports whether column i is NULL.
-func (v values) null(i int) bool { return v[i] == nil }
-
-// text returns column i as text, or "" for NULL.
-func (v values) text(i int) string {
-	switch x := v[i].(type) {
-	case string:
-		return x
-	case int64:
-		return strconv.FormatInt(x, 10)
-	case uint64:
-		return strconv.FormatUint(x, 10)
-	}
-	return ""
-}
-
-// number returns column i as a signed number, or 0 if it is not one.
-func (v values) number(i int) int64 {
-	n, _ := strconv.ParseInt(v.text(i), 10, 64)
-	return n
-}
-
-// unsigned returns column i as an unsigned number, or 0 if it is not one.
-func (v values) unsigned(i int) uint64 {
-	n, _ := strconv.ParseUint(v.text(i), 10, 64)
-	return n
 }

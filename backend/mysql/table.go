@@ -63,6 +63,17 @@ const tableQuery = `SELECT
  (SELECT COUNT(*) FROM information_schema.COLUMNS WHERE TABLE_SCHEMA = DATABASE() AND TABLE_NAME = '` + table + `'
   AND COLUMN_NAME IN ('ns', 'name') AND DATA_TYPE = 'varbinary' AND CHARACTER_MAXIMUM_LENGTH >= 255)`
 
+// tableLayout is the answer to tableQuery.
+type tableLayout struct {
+	engine           string
+	uniqueKeys       string
+	binaryKeyColumns int64
+}
+
+func decodeTable(v values) tableLayout {
+	return tableLayout{engine: v.text(0), uniqueKeys: v.text(1), binaryKeyColumns: v.number(2)}
+}
+
 // checkTable returns an error if somebody else created the table in another way. Without its
 // primary key everybody would get the lock, and with a collation two names could be the same.
 // Call it after a request has inserted the row of the lock. It asks the server once for each process.
@@ -70,11 +81,11 @@ func (s *session) checkTable(ctx context.Context, id lockID, version uint64) err
 	if s.b.tableIsSound.Load() {
 		return nil
 	}
-	v, err := s.one(ctx, tableQuery)
+	t, err := queryRow(ctx, s, decodeTable, tableQuery)
 	if err != nil {
 		return err
 	}
-	if !strings.EqualFold(v.text(0), "InnoDB") || v.text(1) != "PRIMARY.ns,PRIMARY.name" || v.number(2) != 2 {
+	if !strings.EqualFold(t.engine, "InnoDB") || t.uniqueKeys != "PRIMARY.ns,PRIMARY.name" || t.binaryKeyColumns != 2 {
 		// The next client must insert a row again, or else it would not check the table.
 		_ = s.delete(ctx, id, version)
 		return s.b.refuse(backend.ErrUnavailable, wrongTable)

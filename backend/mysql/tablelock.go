@@ -82,11 +82,11 @@ const countStatements = "SHOW GLOBAL STATUS WHERE Variable_name IN ('Com_lock_ta
 type statementCounts struct{ lockTables, ddl uint64 }
 
 func parseCounts(rows []values) (c statementCounts) {
-	for _, v := range rows {
-		if strings.EqualFold(v.text(0), "Com_lock_tables") {
-			c.lockTables = v.unsigned(1)
+	for _, v := range decodeEach(rows, decodeVariable) {
+		if strings.EqualFold(v.name, "Com_lock_tables") {
+			c.lockTables = v.number
 		} else {
-			c.ddl += v.unsigned(1)
+			c.ddl += v.number
 		}
 	}
 	return c

@@ -47,14 +47,18 @@ func (a *acquisition) takeFreeRow(ctx context.Context) (*state, error) {
 		statements = append(statements, statement{"SELECT " + columns(a.b.lastRun()) + " FROM " + table + byKey + " AND token = ?", []any{id.ns, id.name, token}})
 	}
 	rows, err := a.queryAll(ctx, statements...)
-	if err != nil || len(rows) != 1 || rows[0].text(colToken) != token {
+	if err != nil || len(rows) != 1 {
 		return nil, err
 	}
-	st, err := a.s.parse(rows[0])
+	row := decodeStored(rows[0])
+	if row.token != token {
+		return nil, nil
+	}
+	st, err := a.s.parse(row)
 	if err != nil {
 		return nil, err
 	}
-	st.got, st.inserted = []bool{true, true}, st.version == rows[0].unsigned(colSince) // the first version is the time
+	st.got, st.inserted = []bool{true, true}, st.version == uint64(row.since) // the first version is the time
 	return st, nil
 }
 

@@ -39,8 +39,8 @@ func (s *session) transactionLimit(ctx context.Context) (int, error) {
 
 // refuseReplica returns an error on a read-only server, before a statement that cannot check this itself.
 func (s *session) refuseReplica(ctx context.Context) error {
-	v, err := s.one(ctx, "SELECT "+writable)
-	if err == nil && v.number(0) != 1 {
+	isWritable, err := queryRow(ctx, s, decodeBool, "SELECT "+writable)
+	if err == nil && !isWritable {
 		return s.isReplica()
 	}
 	return err

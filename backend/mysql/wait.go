@@ -71,8 +71,8 @@ func (a *acquisition) sleep(ctx context.Context, comment string) error {
 		from, key = "", nil
 	}
 	for left := a.seen.nextLook(); left > 0; left -= oneSleep {
-		rows, err := a.s.query(ctx, fmt.Sprintf("SELECT %s SLEEP(%.3f)%s", comment, min(left, oneSleep).Seconds(), from), key...)
-		if err != nil || len(rows) != 1 || rows[0].number(0) != 0 {
+		woken, err := queryRows(ctx, a.s, decodeNumber, fmt.Sprintf("SELECT %s SLEEP(%.3f)%s", comment, min(left, oneSleep).Seconds(), from), key...)
+		if err != nil || len(woken) != 1 || woken[0] != 0 {
 			return err
 		}
 	}
@@ -82,12 +82,12 @@ func (a *acquisition) sleep(ctx context.Context, comment string) error {
 // waitForQueueLock waits for the queue lock, and sets a.s.hasQueueLock if it gets it. The server may give
 // up early if its clock is set.
 func (a *acquisition) waitForQueueLock(ctx context.Context, comment string) error {
-	v, err := a.s.one(ctx, "SELECT "+comment+" IF(IS_USED_LOCK(?) <=> CONNECTION_ID(), 1, GET_LOCK(?, ?))",
+	result, err := queryRow(ctx, a.s, decodeLockResult, "SELECT "+comment+" IF(IS_USED_LOCK(?) <=> CONNECTION_ID(), 1, GET_LOCK(?, ?))",
 		a.lock.queueLock, a.lock.queueLock, int64(queueWait.Seconds()))
 	if err != nil {
 		return err
 	}
-	a.s.hasQueueLock, err = a.s.gotLock(v, 0)
+	a.s.hasQueueLock, err = a.s.gotLock(result)
 	return err
 }
 

@@ -66,11 +66,11 @@ func (a *acquisition) killAbandoned(ctx context.Context, s *session) error {
 	if len(a.abandoned) == 0 {
 		return nil
 	}
-	v, err := s.one(ctx, "SHOW GLOBAL STATUS LIKE 'Uptime'")
+	uptime, err := s.uptime(ctx)
 	if err != nil {
 		return err
 	}
-	started := a.b.clock().Add(-time.Duration(v.number(1)+1) * time.Second)
+	started := a.b.clock().Add(-uptime - time.Second)
 	for _, old := range a.abandoned {
 		if old.opened < started || !s.sees(old) {
 			continue
