@@ -109,7 +109,8 @@ func (s *session) await(answer <-chan *pgconn.Result, answered func()) {
 	}
 }
 
-// onPrimary keeps Pgpool-II from sending a statement to a standby. It only works at the very start.
+// onPrimary keeps Pgpool-II from sending a statement to a standby. Any comment at the very start does that, unless it has
+// allow_sql_comments on.
 const onPrimary = "/*NO LOAD BALANCE*/ "
 
 // text returns a statement as it is sent. That of a waiter starts with its channel, see listeners.
