@@ -50,7 +50,10 @@ func newLintCmd(a *app) *cobra.Command {
 
 func (a *app) lint(files []string, strict bool) error {
 	tables, failures := a.readCrontabs(files)
-	report := newLinter().Check(tables...)
+	linter := newLinter()
+	linter.Stat = os.Stat
+	linter.Environment, _ = a.crontabs.Environment() // without it, there is at worst a warning too many
+	report := linter.Check(tables...)
 	if len(tables) > 0 || len(failures) == 0 {
 		if err := writeLintReport(a.stdout, report, isOn(a.settings.flags, "quiet"), strict); err != nil {
 			return err

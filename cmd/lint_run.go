@@ -127,6 +127,8 @@ func (r *cronRun) validate(flags flagSet) (run lint.Run) {
 		return run
 	}
 	run.Command = o.command
+	run.BareName = !o.named && o.shellText == ""
+	run.NameAfterDash = o.afterDash
 	run.Place, run.PerUser = r.place(a.settings)
 	run.Periodic = o.oncePer.set()
 	run.RetryFailed = o.oncePer.options.RetryFailed

@@ -82,7 +82,7 @@ AT2 env SITE=a DAILY j -- job⏎AT2 env SITE=b DAILY j -- job => warning: j: tab
 SITE=a⏎AT2 DAILY j -- job⏎SITE=b⏎AT2 DAILY j -- job => warning: j: tab:2 has the same
 AT2 DAILY j -- job <a⏎AT2 DAILY j -- job <b => warning: j: tab:1 has the same
 DLOCK_BACKEND=redis://h⏎AT2 ann DAILY j -- job⏎AT2 bob DAILY j -- job => warning: j: tab:2 has the same
-AT2 cd a && DAILY j -- job⏎MAILTO=ops⏎AT2 cd a && nice DAILY j -- job => fine
+AT2 cd a && DAILY j -- job⏎MAILTO=ops⏎5 2 * * * cd a && nice DAILY j -- job => fine
 AT2 cd a && DAILY j -- job⏎5 2 * * * cd b && DAILY --retry-failed j -- job => fine
 AT2 DAILY --retry-failed j -- a⏎5 2 * * * DAILY j -- b => warning: j: tab:1 has the same
 AT2 dlock run --once-per day j -- a⏎@hourly dlock run --once-per day j -- b => warning: j: tab:1 has the same lock name and --once-per

@@ -69,8 +69,12 @@ AT2 dlock inspect run => 0 jobs
 AT2 pgrep dlock => 0 jobs
 AT2 other 'open => 0 jobs
 # dlock-lint: ignore⏎AT2 dlock run --wrong⏎AT2 DAILY j -- job => 1 job
-AT2 DAILY j -- a⏎AT2 DAILY j a => 2 jobs
-A=1⏎AT2 DAILY j -- a⏎A=2⏎A=1⏎AT2 DAILY j -- a => 2 jobs
+AT2 DAILY j -- a⏎5 2 * * * DAILY j a => 2 jobs
+AT2 DAILY j -- a⏎AT2 sleep 30; DAILY --retry-failed j -- a => 2 jobs
+AT2 DAILY j -- a⏎AT2 sleep 30; DAILY --namespace b j -- a => 2 jobs
+AT2 DAILY j -- a⏎AT2 sleep 30; DAILY j a => tab:2: warning: j: tab:1 has the same lock name, --cron, command and start times
+AT2 DAILY j -- ~/a⏎00 02 * * * (sleep 30 && DAILY j -- ~/a) => tab:2: warning: j: tab:1 has the same lock name, --cron
+A=1⏎AT2 DAILY j -- a⏎A=2⏎A=1⏎5 2 * * * DAILY j -- a => 2 jobs
 AT2 DAILY j -- ~/a⏎AT2 DAILY j -- /home/app/a => 2 jobs
 AT2 DAILY j-$A -- a⏎AT2 DAILY j-$B -- b => 2 jobs
 AT2 ann DAILY j -- a⏎AT2 bob DAILY j -- b => 2 jobs
@@ -222,6 +226,12 @@ func (h cronHost) write(name, text string) string {
 	return path
 }
 
+func (h cronHost) install(program string) {
+	if err := os.Chmod(h.write(program, ""), 0o700); err != nil {
+		h.t.Fatal(err)
+	}
+}
+
 func (h cronHost) want(code int, part, stdin string, args ...string) {
 	h.t.Helper()
 	var stdout, stderr strings.Builder
@@ -242,12 +252,15 @@ func TestLintExitCodes(t *testing.T) {
 	h.want(64, "UTF-16", "\xff\xfe#\x00", "lint", "-")
 	h.want(64, "no such file", "", "lint", filepath.Join(h.dir, "missing"))
 	h.want(0, "staging:1: warning", "", "lint", h.write("live", "AT2 DAILY j a\n"), h.write("staging", "AT2 DAILY j b\n"))
+	h.want(0, "", "", "lint", "--strict", h.write("web1", "AT2 DAILY j a\n"), h.write("web2", "AT2 DAILY j a\n"))
 	h.want(64, "--lint needs --check", "", "inspect", "--lint")
 }
 
 func TestLintReadsOwnLinesOfTheHost(t *testing.T) {
 	h := newCronHost(t)
 	me := cronUser()
+	h.install("bin/dlock")
+	h.write("environment", "PATH="+h.dir+"/bin\n")
 	h.write("crontab", "AT2 "+me+" DAILY j a >out\n@hourly somebody-else DAILY k job\n")
 	h.write("cron.d/jobs.bak", "@hourly "+me+" DAILY k job\n")
 	h.want(0, "1 job checked, 0 errors, 1 warning", "", "lint")

@@ -128,6 +128,7 @@ func (c *checker) checkCall(l line, j job, call call, cut bool) {
 		refusal.Text += ", and " + cutText
 		refusal.Hint = cutHint
 	}
+	c.add(j, c.pathProblem(l, j, call))
 	if !isRun || refusal.IsError() {
 		c.add(j, refusal)
 		return
@@ -140,6 +141,7 @@ func (c *checker) checkCall(l line, j job, call call, cut bool) {
 	if l.endsInCR && len(j.Command) == 1 && strings.HasSuffix(l.rest, "-- "+j.Command[0]) {
 		c.add(j, Problem{"the command's name ends in a carriage return, so it won't be found", lineEndHint, badSyntax})
 	}
+	c.add(j, c.missingNameProblem(run, call.variables))
 	c.add(j, c.problemsOf(j)...)
 }
 

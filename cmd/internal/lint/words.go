@@ -13,6 +13,9 @@ const (
 	unknownWords = "\x00?\x00" // without quotes, the shell may split it
 )
 
+// wildcards are the characters with which a word may stand for the names of files.
+const wildcards = "*?["
+
 // Known reports whether all of an argument or a variable is known before the line runs.
 func Known(value string) bool { return !strings.Contains(value, unknownText) }
 
