@@ -8,6 +8,7 @@ import (
 	"github.com/dlock/dlock/cmd/internal/show/status"
 	"github.com/dlock/dlock/cmd/internal/show/terminal"
 	"github.com/dlock/dlock/internal/locks/owner"
+	"github.com/dlock/dlock/internal/locks/target"
 )
 
 // lookPause is the pause before dlock inspect --check looks again to confirm its findings.
@@ -23,8 +24,9 @@ func (a *app) confirmedCheck(first status.Report, next func() status.Report) sta
 }
 
 // checkHealth prints the findings and their hints.
-func (a *app) checkHealth(o *inspectOptions, first status.Report, next func() status.Report) error {
-	checked := a.confirmedCheck(first, next).With(a.lintHost(o))
+func (a *app) checkHealth(o *inspectOptions, service target.Target, first status.Report, next func() status.Report) error {
+	checked := a.confirmedCheck(first, next).With(a.lintHost(o, service))
+	a.listNotStarted(checked, first)
 	if none, ok := nothingToWatch(first, checked); ok && !o.quiet {
 		a.ui.Warn("", "%s", none.Text)
 		a.ui.FollowUp(none.Hints.Other)

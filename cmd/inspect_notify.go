@@ -7,11 +7,13 @@ import (
 	"io"
 	"slices"
 	"syscall"
+	"time"
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/cmd/internal/alarm"
 	"github.com/dlock/dlock/cmd/internal/job/interrupt"
 	"github.com/dlock/dlock/cmd/internal/show/status"
+	"github.com/dlock/dlock/internal/calendar"
 	"github.com/dlock/dlock/internal/locks"
 	"github.com/dlock/dlock/internal/locks/owner"
 	"github.com/dlock/dlock/internal/locks/target"
@@ -28,16 +30,22 @@ type notifier struct {
 	unusable  error
 	namespace string
 	linted    status.Linted
+	files     *locks.Service // this user's local locks, or nil
 }
 
 func (a *app) notify(o *inspectOptions) error {
 	a.settings.forOtherShell = true
-	service, _, err := a.service()
+	service, t, err := a.service()
 	if _, signalled := errors.AsType[*interrupt.SignalError](err); signalled {
 		return err
 	}
 	n := notifier{app: a, opts: o, jobs: service, unusable: err, namespace: a.settings.lookup("namespace").value}
-	n.linted = a.lintHost(o) // before the lock, so that a slow read delays no other host
+	n.linted = a.lintHost(o, t) // before the lock, so that a slow read delays no other host
+	relaxUmask()
+	if files, err := (target.Target{}).Open(a.find, target.Silent()); err == nil {
+		defer files.Close()
+		n.files = files
+	}
 	self := owner.Self(backend.Run, nil, "")
 	check := alarm.Check{
 		Service: n.serviceName(), Host: alarm.Host{Name: self.Host, PIDNS: self.PIDNS},
@@ -50,10 +58,8 @@ func (a *app) notify(o *inspectOptions) error {
 		defer service.Close()
 		check.Shared = n.store(service)
 	}
-	relaxUmask()
-	if files, err := (target.Target{}).Open(a.find, target.Silent()); err == nil {
-		defer files.Close()
-		check.Local = n.localStores(files)
+	if n.files != nil {
+		check.Local = n.localStores()
 	}
 	signals := runner.Subscribe()
 	signals.Await()
@@ -71,12 +77,12 @@ func (n notifier) store(service *locks.Service, place ...string) alarm.Store {
 }
 
 // localStores returns alarm.Check.Local. Unusable settings name no service, so their alarm has a memory apart.
-func (n notifier) localStores(files *locks.Service) []alarm.Store {
-	ofSettings := n.store(files, n.settings.lookup("backend-file").value, n.namespace)
+func (n notifier) localStores() []alarm.Store {
+	ofSettings := n.store(n.files, n.settings.lookup("backend-file").value, n.namespace)
 	if n.jobs == nil {
 		return []alarm.Store{ofSettings}
 	}
-	return []alarm.Store{n.store(files, n.jobs.Limits().Address, n.namespace), ofSettings}
+	return []alarm.Store{n.store(n.files, n.jobs.Limits().Address, n.namespace), ofSettings}
 }
 
 func (n notifier) serviceName() string {
@@ -100,6 +106,7 @@ func (n notifier) check(ctx context.Context, failure error) status.Checked {
 		inspect = n.jobs.InspectOnce // the request for the lock has waited out the outage
 	}
 	look := func() status.Report { return n.look(ctx, n.opts, inspect, n.jobs.Limits(), n.namespace) }
+	began := time.Now()
 	first := look()
 	if first.Err != nil {
 		return n.unchecked(first.Err)
@@ -108,7 +115,22 @@ func (n notifier) check(ctx context.Context, failure error) status.Checked {
 	if none, ok := nothingToWatch(first, checked); ok {
 		checked.Findings = slices.Insert(checked.Findings, 0, none)
 	}
-	return checked.With(n.linted)
+	if !n.opts.lint {
+		return checked
+	}
+	checked, err := n.firstStarts().Add(ctx, checked.With(n.linted), first, began)
+	if err != nil {
+		n.ui.Advise("", "--lint can't watch for jobs that never start: %v", err)
+	}
+	return checked
+}
+
+func (n notifier) firstStarts() alarm.FirstStarts {
+	starts := alarm.FirstStarts{User: cronUser(), Zone: calendar.SystemZone()}
+	if n.files != nil {
+		starts.Store = n.store(n.files, n.jobs.Limits().Address, n.namespace, n.linted.Reader)
+	}
+	return starts
 }
 
 func (n notifier) unchecked(err error) status.Checked {

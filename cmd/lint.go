@@ -7,12 +7,10 @@ import (
 	"os"
 	"os/user"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/dlock/dlock/cmd/internal/lint"
-	"github.com/dlock/dlock/cmd/internal/show/status"
 	"github.com/dlock/dlock/internal/text"
 )
 
@@ -27,8 +25,8 @@ Without a FILE, it reads "crontab -l" and your own lines in /etc/crontab and
 /etc/cron.d. Use - for standard input. To skip a line, put the comment
 "# dlock-lint: ignore" directly above it.
 
-To get an alarm when someone breaks a line later, add --lint to your
-dlock inspect --check.
+To get an alarm when someone breaks a line later, or when a new --cron line
+misses its first run, add --lint to your dlock inspect --check --notify.
 
 Exit codes:
   0    no errors
@@ -125,26 +123,4 @@ func writeLintReport(out io.Writer, r lint.Report, quiet, strict bool) error {
 		fmt.Fprintln(w, summary)
 	}
 	return w.Flush()
-}
-
-// lintHost returns what --lint adds to a check: the errors in the user's crontabs.
-func (a *app) lintHost(o *inspectOptions) status.Linted {
-	if !o.lint {
-		return status.Linted{}
-	}
-	tables, failures := a.readCrontabs(nil)
-	for _, err := range failures {
-		a.ui.Warn("", "--lint skipped a crontab: %v", err)
-	}
-	linted := status.Linted{Reader: fmt.Sprint("crontab:", os.Getuid()), Partial: len(failures) > 0}
-	for _, f := range newLinter().Check(tables...).Findings {
-		if f.IsError() {
-			linted.Errors = append(linted.Errors, status.Finding{
-				Lock: f.Position(), Text: f.Message(), Log: []string{"  hint: " + f.Hint},
-				Kind: status.Problem, OnlyHere: true, Mistake: f.Mistake(),
-			})
-		}
-	}
-	slices.SortStableFunc(linted.Errors, func(a, b status.Finding) int { return strings.Compare(a.Mistake, b.Mistake) })
-	return linted
 }

@@ -127,6 +127,7 @@ func (r *cronRun) validate(flags flagSet) (run lint.Run) {
 		return run
 	}
 	run.Command = o.command
+	run.Flags = flags
 	run.BareName = !o.named && o.shellText == ""
 	run.NameAfterDash = o.afterDash
 	run.Place, run.PerUser = r.place(a.settings)
@@ -136,6 +137,8 @@ func (r *cronRun) validate(flags flagSet) (run lint.Run) {
 	run.QuietUnknown = !r.knows("quiet")
 	run.SkipFails = o.skippedCode != 0 || r.lacks("skipped-exit-code")
 	run.LateUnknown = r.lacks("max-late", "wait")
+	run.ZoneUnknown = r.lacks("time-zone")
+	run.WaitsForever = !flags.Changed("wait") && (!o.noWait || r.lacks("no-wait", "max-waiters", "supersede"))
 	if o.oncePer.period != "" && !r.lacks("time-zone", "period-offset") {
 		run.OncePer = o.oncePer.options.Period.String()
 	}

@@ -38,6 +38,10 @@ func (c Check) message(n news, jobs map[string]int) string {
 		listAll += " --lint"
 	}
 	d.listAll.lines = []string{c.clean("To list all findings: " + c.Suggest(listAll))}
+	if n.moreNeverStarted > 0 && !n.reminder {
+		count := text.Plural(n.moreNeverStarted, "more job")
+		d.unlisted.lines = []string{c.clean(count + " never started. For a list, run this in a terminal: " + c.Suggest(listAll))}
+	}
 	changed := c.items(n.changed)
 	suspects := min(len(changed), max(n.restGrown, mostSuspects))
 	d.alarms.items = append(c.items(n.alarms), changed[:suspects]...)
@@ -49,7 +53,9 @@ func (c Check) message(n news, jobs map[string]int) string {
 		d.open.items = append(d.open.items, c.items(n.open)...)
 		for _, e := range n.elsewhere {
 			words := "problem: only " + e.Witness.Name + " can see it. For details, run this on that host: " + c.Suggest("inspect", e.Lock)
-			if e.isCrontab() {
+			if e.isNeverStarted() {
+				words = "never started on " + e.Witness.Name + ". To find the line, run this there as the crontab's user: " + c.Suggest("inspect --check --lint")
+			} else if e.isCrontab() {
 				words = "error on " + e.Witness.Name + ". For details, run this there as the crontab's user: dlock lint"
 			}
 			d.open.items = append(d.open.items, c.item(status.Finding{Lock: e.name(), Text: words}))
@@ -57,6 +63,7 @@ func (c Check) message(n news, jobs map[string]int) string {
 	}
 	d.lead()
 	d.grow(&d.greeting.shown, len(d.greeting.lines))
+	d.grow(&d.unlisted.shown, len(d.unlisted.lines))
 	d.grow(&d.listAll.shown, len(d.listAll.lines))
 	d.fill(c.hints, &d.alarms, &d.ended)
 	d.fill(c.hints, &d.open)
@@ -163,6 +170,8 @@ func (e endedAlarm) describe() (words string) {
 		words = "recovered: the check has found a job to watch"
 	case e.topic == degraded:
 		words = "recovered: all its servers are working again"
+	case e.isNeverStarted():
+		words = "recovered: the job has now started, or its line on " + e.Witness.Name + " was changed or removed"
 	case e.isCrontab():
 		words = "recovered: dlock lint no longer finds this error on " + e.Witness.Name
 	case e.name() != e.Lock:

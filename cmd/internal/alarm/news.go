@@ -87,8 +87,9 @@ type news struct {
 	restGrown int     // negative if there are fewer
 
 	// These alone cause no message.
-	open      []fault
-	elsewhere []entry // problems that only another host can see
+	open             []fault
+	elsewhere        []entry // problems that only another host can see
+	moreNeverStarted int     // the open jobs that have never started, and have no room for an alarm of their own
 }
 
 func (n news) isEmpty() bool {
@@ -153,6 +154,9 @@ func (s sight) classify(n *news, faults []fault, old, next memory) {
 		_, hasRoom := next.find(f.topic)
 		inDigest := wasFull && !listed && f.countsInDigest()
 		wouldRepeat := f.onlyHere() && !hasRoom // at each check, so it waits for the reminder
+		if wouldRepeat && f.isNeverStarted() {
+			n.moreNeverStarted++
+		}
 		switch {
 		case inDigest && present != old.Rest:
 			n.changed = append(n.changed, f)
@@ -194,7 +198,7 @@ func (s sight) notFound(e entry, remind bool) (entry, ending) {
 			return e, unobserved
 		}
 		return e, notEnded
-	case e.isCrontab() && s.Linted.Partial: // the line may be in the table that could not be read
+	case s.mayOverlook(e.topic):
 		e.Clear = 0
 		e.Seen = s.now
 		return e, notEnded

@@ -21,6 +21,7 @@ func (c call) program() string { return path.Base(c.args[0]) }
 // position says what surrounds a command.
 type position struct {
 	conditional bool   // the line does not always get there
+	delayed     bool   // something that may take time comes first
 	fallback    bool   // it comes after ||
 	overwrites  bool   // its output goes to >FILE
 	followedBy  string // ";" or "&&" if more runs after it has succeeded
@@ -37,6 +38,11 @@ type search struct {
 func callsOf(script *syntax.File, v Variables, in setting, at position) []call {
 	s := search{variables: v, setting: in}
 	s.list(script.Stmts, at)
+	if slow := slices.IndexFunc(s.calls, call.mayTakeTime); slow >= 0 {
+		for i := slow + 1; i < len(s.calls); i++ {
+			s.calls[i].delayed = true
+		}
+	}
 	return s.calls
 }
 

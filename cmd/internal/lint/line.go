@@ -136,6 +136,9 @@ func (c *checker) checkCall(l line, j job, call call, cut bool) {
 	j.Run = run
 	j.position = call.position
 	j.setting = call.setting.with(j.user)
+	if j.hasSchedules() {
+		j.mismatch = j.Period.StartedAt(j.starts)
+	}
 	maySetQuiet := (l.variables["DLOCK_QUIET"] != "" && !l.busyBox) || strings.Contains(l.rest, "DLOCK_QUIET")
 	j.Quiet = j.Quiet || (j.QuietUnknown && maySetQuiet)
 	if l.endsInCR && len(j.Command) == 1 && strings.HasSuffix(l.rest, "-- "+j.Command[0]) {
@@ -143,6 +146,7 @@ func (c *checker) checkCall(l line, j job, call call, cut bool) {
 	}
 	c.add(j, c.missingNameProblem(run, call.variables))
 	c.add(j, c.problemsOf(j)...)
+	c.expect(l, j, call.variables)
 }
 
 // formProblem says why the rules may miss the mistakes of a line.

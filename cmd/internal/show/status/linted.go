@@ -1,12 +1,40 @@
 package status
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/calendar"
+	"github.com/dlock/dlock/internal/locks/schedule"
+)
 
 // Linted is what --lint has found in a user's crontabs on this host. The zero value belongs to a check without it.
 type Linted struct {
 	Errors  []Finding // those of one mistake follow each other
 	Reader  string    // "crontab:UID". Only a check with the same reader sees the same crontabs
 	Partial bool      // a crontab could not be read
+
+	Expected      []CronLine
+	StartsUnknown bool // the check can't tell which jobs have never started
+}
+
+// CronLine is a line that should start a --cron job on the check's lock service.
+type CronLine struct {
+	Name     string // of its lock
+	Label    string // that name if it may be printed, or ""
+	Subject  string // identifies the job in an alarm
+	Position string // FILE:LINE
+	Schedule string // cron's own times
+	Period   calendar.Period
+}
+
+// Describe returns a text such as "report: STATE (cron 0 2 * * *)".
+func (l CronLine) Describe(state string) string {
+	if l.Label != "" {
+		state = l.Label + ": " + state
+	}
+	expression, _ := l.Period.Expression()
+	return state + " (cron " + expression + ")"
 }
 
 // With returns the result of the check together with that of --lint.
@@ -14,4 +42,30 @@ func (c Checked) With(l Linted) Checked {
 	c.Findings = slices.Concat(c.Findings, l.Errors)
 	c.Linted = l
 	return c
+}
+
+// NotStarted returns the expected lines whose lock has neither a finding nor any periodic job. r is the check's first look.
+// It reports false if the service has failed to answer for one of those locks.
+func (c Checked) NotStarted(r Report) (lines []CronLine, certain bool) {
+	if len(c.Linted.Expected) == 0 {
+		return nil, true
+	}
+	known, failures := map[string]bool{}, map[string]error{}
+	for _, s := range r.Locks {
+		jobs, err := schedule.Jobs(s)
+		known[s.Name] = len(jobs) > 0 || err != nil || s.Err != nil
+		failures[s.Name] = s.Err
+	}
+	for _, f := range c.Findings {
+		known[f.Lock] = true
+	}
+	for _, line := range c.Linted.Expected {
+		if backend.Retryable(failures[line.Name]) {
+			return nil, false
+		}
+		if !known[line.Name] {
+			lines = append(lines, line)
+		}
+	}
+	return lines, true
 }

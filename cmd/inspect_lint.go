@@ -1,0 +1,67 @@
+package cmd
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/dlock/dlock/cmd/internal/lint"
+	"github.com/dlock/dlock/cmd/internal/show/status"
+	"github.com/dlock/dlock/internal/calendar"
+	"github.com/dlock/dlock/internal/locks/target"
+)
+
+// lintHost returns what --lint adds to a check: the errors in the user's crontabs, and the jobs that they should start on this service.
+func (a *app) lintHost(o *inspectOptions, service target.Target) status.Linted {
+	if !o.lint {
+		return status.Linted{}
+	}
+	tables, failures := a.readCrontabs(nil)
+	for _, err := range failures {
+		a.ui.Warn("", "--lint skipped a crontab: %v", err)
+	}
+	linted := status.Linted{Reader: fmt.Sprint("crontab:", os.Getuid()), Partial: len(failures) > 0}
+	report, complete := a.lintForCheck(tables, o.names, service)
+	linted.Expected = report.Expected
+	linted.StartsUnknown = linted.Partial || !complete
+	for _, f := range report.Findings {
+		if f.IsError() {
+			linted.Errors = append(linted.Errors, status.Finding{
+				Lock: f.Position(), Text: f.Message(), Log: []string{"  hint: " + f.Hint},
+				Kind: status.Problem, OnlyHere: true, Mistake: f.Mistake(),
+			})
+		}
+	}
+	slices.SortStableFunc(linted.Errors, func(a, b status.Finding) int { return strings.Compare(a.Mistake, b.Mistake) })
+	return linted
+}
+
+// lintForCheck checks the tables without looking for programs, which could hang and only leads to warnings. It reports false
+// if a file that decides which jobs to expect could not be read.
+func (a *app) lintForCheck(tables []lint.Table, names []string, service target.Target) (report lint.Report, complete bool) {
+	linter := newLinter()
+	environment, err := a.crontabs.Environment()
+	if err != nil {
+		return linter.Check(tables...), false
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), a.crontabs.Timeout)
+	defer cancel()
+	place := watchedPlace{service: service, machineFile: a.settings.machineFile, cronZone: calendar.SystemZone()}
+	linter.Environment = environment
+	linter.Watches = func(run lint.Run, own, inherited lint.Variables) bool {
+		isChecked := len(names) == 0 || slices.Contains(names, run.Name)
+		return isChecked && place.watches(ctx, run, own, inherited)
+	}
+	report = linter.Check(tables...)
+	return report, ctx.Err() == nil
+}
+
+// listNotStarted tells a person which lines the lock service hasn't heard from. Only --notify knows whether they are overdue.
+func (a *app) listNotStarted(checked status.Checked, first status.Report) {
+	lines, _ := checked.NotStarted(first)
+	for _, line := range lines {
+		a.ui.Note("", "%s: %s", line.Position, line.Describe("not started yet"))
+	}
+}

@@ -1,0 +1,143 @@
+package alarm
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dlock/dlock/cmd/internal/show/status"
+	"github.com/dlock/dlock/internal/calendar"
+	"github.com/dlock/dlock/internal/locks/schedule"
+)
+
+// FirstStarts finds the crontab lines whose job has missed its first run. The lock service knows nothing about such a job, so
+// each host remembers since when it has been waiting for it.
+type FirstStarts struct {
+	Store Store          // on this host, or nil
+	User  string         // whose crontabs are checked
+	Zone  *time.Location // cron's
+}
+
+// Add returns the result of a check with a finding for each such job. now must be from before the check's first look r, or a
+// job that has started since could seem overdue. The error is that of the store, and leaves the result usable.
+func (f FirstStarts) Add(ctx context.Context, seen status.Checked, r status.Report, now time.Time) (status.Checked, error) {
+	lines, certain := seen.NotStarted(r)
+	if f.Store == nil || seen.Linted.StartsUnknown || !certain {
+		seen.Linted.StartsUnknown = true
+		return seen, nil
+	}
+	waits, err := f.remember(ctx, lines, seconds(now.Unix()))
+	if err != nil {
+		seen.Linted.StartsUnknown = true
+		return seen, err
+	}
+	reported := map[string]bool{}
+	for _, w := range waits {
+		_, late := w.Period.Expression()
+		if now.Sub(w.due) >= late && !reported[w.Name] {
+			reported[w.Name] = true
+			seen.Findings = append(seen.Findings, f.finding(w, now))
+		}
+	}
+	return seen, nil
+}
+
+// wait is a line whose job has not started yet.
+type wait struct {
+	status.CronLine
+	key   string
+	since seconds
+	due   time.Time
+}
+
+// remember stores these lines instead of the earlier ones, and returns them in the order in which they are due.
+func (f FirstStarts) remember(ctx context.Context, lines []status.CronLine, now seconds) (waits []wait, err error) {
+	stored, err := f.Store.Load(ctx)
+	if err != nil {
+		return nil, err
+	}
+	old := decodeSightings(stored.Text)
+	for _, line := range lines {
+		w := wait{CronLine: line, key: f.keyOf(line), since: now}
+		if since, ok := old[w.key]; ok {
+			w.since = min(since, now) // the clock may have been set back
+		}
+		_, w.due = line.Period.Window(time.Unix(int64(w.since), 0))
+		waits = append(waits, w)
+	}
+	slices.SortStableFunc(waits, func(a, b wait) int { return a.due.Compare(b.due) })
+	if next := sightingsOf(waits); !maps.Equal(next, old) {
+		_, err = f.Store.Swap(ctx, stored.Text, next.encode()) // a conflict comes from a check of the same crontabs
+	}
+	return waits, err
+}
+
+// keyOf returns a digest that changes with the times of a line, but not with its position or its command.
+func (f FirstStarts) keyOf(line status.CronLine) string {
+	expression, _ := line.Period.Expression()
+	words := []string{line.Name, calendar.Canonical(expression), calendar.Canonical(line.Schedule), f.Zone.String()}
+	sum := sha256.Sum256([]byte(strings.Join(words, "\n")))
+	return base64.RawURLEncoding.EncodeToString(sum[:6])
+}
+
+func (f FirstStarts) finding(w wait, now time.Time) status.Finding {
+	const hint = "  hint: to see why, read cron's mail, or run the whole line as %s with the crontab's variables. " +
+		"Look for a failing cd or >>, and for warnings from: dlock lint"
+	return status.Finding{
+		Lock: w.Position, Text: w.Describe("never started") + ": its first run was due " + w.due.Format(status.ScheduledTime),
+		Kind: status.Problem, OnlyHere: true, Mistake: neverStartedRule + w.Subject, Ago: now.Sub(w.due),
+		Log: []string{fmt.Sprintf(hint, f.User)},
+	}
+}
+
+// sightings say when this host first saw each waiting line, by its key.
+type sightings map[string]seconds
+
+// storedSightings groups the keys by their time, since lines tend to arrive together.
+type storedSightings struct {
+	Waiting map[seconds][]string `json:"waiting,omitempty"`
+}
+
+// sightingsOf returns as many of the first waits as fit into a record. The others get their turn when those jobs have started.
+func sightingsOf(waits []wait) sightings {
+	s, times := sightings{}, map[seconds]bool{}
+	for _, w := range waits {
+		times[w.since] = true
+		size := len(`{"waiting":{}}`) + len(times)*len(`"1800000000":[],`) + (len(s)+1)*len(`"`+w.key+`",`)
+		if size > schedule.AlarmRoom {
+			break
+		}
+		s[w.key] = w.since
+	}
+	return s
+}
+
+func (s sightings) encode() []byte {
+	byTime := map[seconds][]string{}
+	for _, key := range slices.Sorted(maps.Keys(s)) {
+		byTime[s[key]] = append(byTime[s[key]], key)
+	}
+	text, _ := json.Marshal(storedSightings{byTime}) // numbers and strings cannot fail
+	return text
+}
+
+// decodeSightings takes a damaged text as empty, so that the waiting begins again.
+func decodeSightings(text []byte) sightings {
+	var stored storedSightings
+	if json.Unmarshal(text, &stored) != nil {
+		return nil
+	}
+	s := sightings{}
+	for since, keys := range stored.Waiting {
+		for _, key := range keys {
+			s[key] = since
+		}
+	}
+	return s
+}

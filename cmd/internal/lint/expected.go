@@ -1,0 +1,66 @@
+package lint
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/dlock/dlock/cmd/internal/show/status"
+)
+
+// expect adds a job to Report.Expected, unless there is any doubt about its lock or about when it starts.
+func (c *checker) expect(l line, j job, v Variables) {
+	if c.Watches == nil || c.mayReadProfile(l) {
+		return
+	}
+	knownName := j.Name != "" && !strings.ContainsAny(j.Name, wildcards+`~\`) // the shell or cron may replace these
+	randomDelay := strings.Trim(l.variables["RANDOM_DELAY"], "0") != ""       // a setting of cronie
+	if !knownName || randomDelay || !j.startsOnTime() {
+		return
+	}
+	if c.Watches(j.Run, v, c.inherited) {
+		c.Expected = append(c.Expected, status.CronLine{
+			Name: j.Name, Label: j.at.lock, Subject: j.subject(), Position: j.at.Position(), Schedule: l.schedule, Period: j.Period,
+		})
+	}
+}
+
+// subject identifies the job on every host and at every position, in a few printable bytes.
+func (j job) subject() string {
+	if j.at.lock != "" && len(j.Name) <= maxSubject {
+		return j.Name
+	}
+	return fmt.Sprintf("%.*s#%.4x", maxSubject/2, cmp.Or(j.at.lock, j.Cron), sha256.Sum256([]byte(j.Name)))
+}
+
+func (j job) startsOnTime() bool {
+	switch {
+	case !j.hasSchedules():
+		return false
+	case j.conditional, j.delayed:
+		return false
+	case j.LateUnknown, j.WaitsForever:
+		return false
+	}
+	return !j.mismatch.Rare && !j.mismatch.Late
+}
+
+// quickCommands are often used to prepare a job, and take no time worth mentioning.
+const quickCommands = ": true cd export umask ulimit mkdir touch echo printf logger date hostname"
+
+// mayTakeTime reports whether a call may hold up the later ones of its line.
+func (c call) mayTakeTime() bool {
+	if _, wraps := c.unwrap(); wraps {
+		return c.program() == "flock"
+	}
+	return !among(quickCommands, c.program())
+}
+
+// hasError reports whether the job's line or lock has an error, which is an alarm already.
+func (r Report) hasError(line status.CronLine) bool {
+	return slices.ContainsFunc(r.Findings, func(f Finding) bool {
+		return f.IsError() && (f.lock == line.Name || f.Position() == line.Position)
+	})
+}

@@ -1,0 +1,115 @@
+package cmd
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/cmd/internal/lint"
+	"github.com/dlock/dlock/internal/calendar"
+	"github.com/dlock/dlock/internal/held"
+	"github.com/dlock/dlock/internal/locks/target"
+)
+
+// watchedPlace is where and by which clock a check expects the jobs of its crontabs to start.
+type watchedPlace struct {
+	service     target.Target
+	machineFile string
+	cronZone    *time.Location
+}
+
+// watches is lint.Linter.Watches. What the crontab doesn't set should come from /etc/environment, but the check's own
+// variables may show that cron passes on others, so the line has to qualify with both.
+func (w watchedPlace) watches(ctx context.Context, run lint.Run, own, inherited lint.Variables) bool {
+	qualifies := func(v lint.Variables) bool { return w.hasZone(run, v) && w.hasService(ctx, run, v) }
+	return run.Place != "" && qualifies(own.Or(inherited)) && qualifies(own.Or(os.LookupEnv))
+}
+
+// hasZone reports whether cron and dlock certainly agree on when the job is due.
+func (w watchedPlace) hasZone(run lint.Run, v lint.Variables) bool {
+	if run.ZoneUnknown || w.namesOtherZone(v, "CRON_TZ") {
+		return false
+	}
+	if !run.Flags.Changed("time-zone") && w.namesOtherZone(v, "TZ") {
+		return false
+	}
+	return !run.Period.DiffersIn(w.cronZone, time.Now())
+}
+
+func (w watchedPlace) namesOtherZone(v lint.Variables, variable string) bool {
+	name, set := v(variable)
+	name = strings.TrimPrefix(name, ":")
+	if !set || name == "/etc/localtime" {
+		return false
+	}
+	zone, err := time.LoadLocation(name)
+	days, _ := calendar.Named("day", w.cronZone)
+	return err != nil || days.DiffersIn(zone, time.Now())
+}
+
+// hasService reports whether the job certainly uses the check's lock service and namespace.
+func (w watchedPlace) hasService(ctx context.Context, run lint.Run, v lint.Variables) bool {
+	s := settings{flags: run.Flags, env: v, machineFile: w.machineFile}
+	namespace := s.lookup("namespace")
+	if namespace.value != w.service.Namespace || (namespace.by != notGiven) != w.service.NamespaceSet {
+		return false
+	}
+	differs := func(variable string) bool {
+		value, set := v(variable)
+		setByCron := variable == "HOME" && !set
+		return !setByCron && value != os.Getenv(variable)
+	}
+	return w.hasURL(ctx, s) && !slices.ContainsFunc(completingVariables(w.service.URL), differs)
+}
+
+func (w watchedPlace) hasURL(ctx context.Context, s settings) bool {
+	url, file := s.lookup("backend"), s.lookup("backend-file")
+	switch {
+	case s.usesDefaultLocks():
+		return w.service.URL == ""
+	case file.by > url.by:
+		return w.isInFile(ctx, file.value)
+	case url.by != notGiven:
+		return strings.TrimSpace(url.value) == w.service.URL
+	}
+	return w.isInFile(ctx, w.machineFile)
+}
+
+// isInFile reports whether a backend file has the check's URL. It leaves a pipe unread, since that is meant for the job.
+func (w watchedPlace) isInFile(ctx context.Context, path string) bool {
+	if !filepath.IsAbs(path) {
+		return false
+	}
+	if path == w.service.File {
+		return true
+	}
+	same, _ := held.Await(ctx, 0, func() (bool, error) {
+		if target.IsStream(path) {
+			return false, nil
+		}
+		t, err := target.FromFile(path)
+		return err == nil && t.URL == w.service.URL, nil
+	})
+	return same
+}
+
+// completingVariables returns the variables that fill the gaps of a URL, so that it may mean other locks for another line.
+func completingVariables(url string) []string {
+	switch scheme := backend.SchemeOf(url); {
+	case strings.HasPrefix(scheme, "postgres"):
+		return strings.Fields("HOME PGHOST PGHOSTADDR PGPORT PGDATABASE PGUSER PGOPTIONS PGSERVICE PGSERVICEFILE PGSYSCONFDIR")
+	case strings.HasPrefix(scheme, "consul"):
+		return strings.Fields("CONSUL_HTTP_ADDR CONSUL_NAMESPACE CONSUL_PARTITION")
+	case strings.HasPrefix(scheme, "k8s"):
+		return strings.Fields("HOME KUBECONFIG")
+	case strings.HasPrefix(scheme, "s3"):
+		return strings.Fields("HOME AWS_ENDPOINT_URL AWS_ENDPOINT_URL_S3 AWS_IGNORE_CONFIGURED_ENDPOINT_URLS AWS_PROFILE AWS_DEFAULT_PROFILE AWS_CONFIG_FILE")
+	case strings.HasPrefix(scheme, "mysql"), scheme == "":
+		return []string{"HOME"}
+	}
+	return nil
+}
