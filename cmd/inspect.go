@@ -126,7 +126,7 @@ func newInspectCmd(a *app, runF func(*inspectOptions) error) *cobra.Command {
 	flags := c.Flags()
 	flags.StringVar(&o.path, "path", "", "show the flock(1) lock on `FILE` (instead of named locks)")
 	flags.BoolVar(&o.health, "check", false, "print only problems and failed or missed jobs; exit with 1 if there are any")
-	flags.BoolVar(&o.lint, "lint", false, "with --check: also report the errors that dlock lint finds in your crontabs on this host, and with --notify the --cron lines that never started")
+	flags.BoolVar(&o.lint, "lint", false, "with --check: also report the errors that dlock lint finds in your crontabs on this host. With --notify, also report --cron lines that never started")
 	flags.StringArrayVar(&o.notify, "notify", nil, "with --check: send alarms to `RECEIVER` (a URL or a shell command), once across all hosts")
 	flags.BoolVar(&o.json, "json", false, "print JSON")
 	flags.StringVar(&o.format, "format", formatText, "`FORMAT` is text, json or prometheus")
