@@ -6,7 +6,7 @@
 # make lint             go vet and staticcheck, builds for the other systems, and the Go API against each release
 # make vulnerabilities  govulncheck; needs the internet, or a copy of its database in VULNDB
 # make check            go test ./...: the tests that need nothing but Go
-# make test             also the core of each service, or of BACKEND, on a real server; installs what is missing
+# make test             also the core of each service, or of BACKEND, on a real server; needs no root, and installs nothing
 # make test-all         also clusters, TLS, faults, other clients and the last release
 # make full             also the race detector and long repetitions; all parts of tools/full, or PARTS
 # make test-upgrade     today's dlock beside every release, on all services or BACKEND; needs the git history and micromamba
@@ -83,6 +83,7 @@ test test-all:
 full:
 	./tools/full $(PARTS)
 
+PREPARE = go run ./tools/internal/prepare
 KUBERNETES = ./tools/with-server kubernetes-1.34
 UPGRADE = $(GOTEST) -tags testall,kubernetes -count=1 ./testscripts/upgrade
 
@@ -99,16 +100,16 @@ record-release:
 	./tools/check-api
 
 test-versions:
-	./tools/install-deps test-all
+	$(PREPARE) unpack test-all
 	./tools/test-versions $(SERVERS)
 
 test-systemd:
-	./tools/install-deps test-systemd
+	$(PREPARE) unpack test-systemd
 	GOOS=linux GOARCH=amd64 go build -ldflags='-s -w' -o dist/guest/dlock .
 	cd testscripts/systemd && ./guest ../../dist/guest/dlock checks.sh helpers.sh ../../docs/systemd.md
 
 test-containers: build
-	./tools/install-deps test-containers
+	$(PREPARE) unpack test-containers redis kubernetes
 	$(GOTEST) -count=1 -tags containers \
 		-exec '"$(CURDIR)/testscripts/containers/host" "$(CURDIR)/dlock"' -run '$(RUN)' ./testscripts/containers
 

@@ -216,7 +216,7 @@ var otherNamespace = []string{"unshare", "--user", "--map-root-user", "--pid", "
 // Without a list of processes, dlock waits for the command's group, and kills all of it.
 func TestWithoutListOfProcesses(t *testing.T) {
 	t.Parallel()
-	integration.Needs(t, "namespaces")
+	integration.NeedsNamespaces(t)
 	unshare := lookPath(t, "unshare")
 	for what, c := range map[string]struct {
 		flags, script string
@@ -246,7 +246,7 @@ func TestWithoutListOfProcesses(t *testing.T) {
 func TestForegroundWithoutProc(t *testing.T) {
 	t.Parallel()
 	needsLinux(t, "the path of its program without /proc")
-	integration.Needs(t, "namespaces")
+	integration.NeedsNamespaces(t)
 	term := newTerminal(t)
 	term.typed(`unshare --user --map-root-user --mount sh -c 'mount -t tmpfs none /proc && exec "$@"' sh ` +
 		`"$RUN" mini -log "$LOG" -max-run 2s -grace 100ms sh -c 'trap "" TERM; exec sleep 300'; echo co""de=$?` + "\n")

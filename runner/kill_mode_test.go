@@ -151,7 +151,7 @@ func TestMixedStopsAScriptBeforeItsSteps(t *testing.T) {
 
 func TestDaemonIsNamedOrWaitedFor(t *testing.T) {
 	t.Parallel()
-	const forks = "setsid sleep 301 & until [ $(ps -o sid= -p $!) = $! ]; do sleep 0.01; done"
+	const forks = "setsid sleep 301 & until [ $(cut -d' ' -f6 /proc/$!/stat) = $! ]; do sleep 0.01; done"
 	t.Run("named", func(t *testing.T) {
 		r := newRun(t, "", "sh", "-c", forks)
 		r.begin()

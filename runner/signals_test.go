@@ -214,7 +214,7 @@ func TestOrphansAreReaped(t *testing.T) {
 
 func TestAsPID1(t *testing.T) {
 	t.Parallel()
-	integration.Needs(t, "namespaces")
+	integration.NeedsNamespaces(t)
 	r := newRun(t, "", "sh", "-c", "(setsid sleep 0.1 &); echo $PPID; while grep -qs '^State:.Z' /proc/[0-9]*/status || grep -qsx sleep /proc/[0-9]*/comm; do :; done; exit 6")
 	out := r.output()
 	r.Args = append([]string{"unshare", "--user", "--map-root-user", "--pid", "--fork", "--kill-child", "--mount-proc", r.Path}, r.Args[1:]...)

@@ -49,6 +49,7 @@ func (r *run) beginWithoutInit(wrapper []string) (own, guard proc.Process) {
 // /proc keeps pid_max, which shortens the search for members.
 func eachView(t *testing.T, test func(t *testing.T, wrapper []string)) {
 	integration.NeedsRoot(t)
+	integration.NeedsNamespaces(t)
 	const usual = "true"
 	for name, mount := range map[string]string{
 		"with proc":    usual,
@@ -184,7 +185,7 @@ func TestKeeperEndsWithAnUnreapedScript(t *testing.T) {
 func TestGuardEndsInTheForegroundWithoutProc(t *testing.T) {
 	t.Parallel()
 	needsLinux(t, "pidfds")
-	integration.Needs(t, "namespaces")
+	integration.NeedsNamespaces(t)
 	term := newTerminal(t)
 	term.typed(`unshare --user --map-root-user --mount sh -c 'mount -t tmpfs none /proc && exec "$@"' sh ` +
 		`"$RUN" no-init "$RUN" mini -log "$LOG" -keep ` + term.keep + " sleep 300\n")

@@ -73,7 +73,7 @@ func TestFrameworkFreesItsLock(t *testing.T) {
 // TestLogRotation rotates the log while its job runs. No line is lost, and the check still shows the last one.
 func TestLogRotation(t *testing.T) {
 	t.Parallel()
-	logrotate := daemon.Find(t, "/usr/sbin/logrotate", "apt-get install logrotate")
+	logrotate := daemon.Find(t, "logrotate", "make test")
 	dir := standInsThatRun(t, "echo before; "+logrotate+" --force --state state rotate.conf; echo after; exit 3")
 	me, err := user.Current()
 	if err != nil {

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/dlock/dlock/internal/integration/programs"
 )
 
 var (
@@ -102,7 +104,8 @@ func (h recipeHost) giveToUser(t *testing.T) {
 func (h recipeHost) run(script, variable string) (string, error) {
 	c := shell(h.dir, h.dir, h.setup+"\n"+script)
 	if h.underCron {
-		c.Env = []string{"PATH=" + binDir + ":" + h.dir + ":/usr/bin:/bin", "GORACE=" + os.Getenv("GORACE"), noNameServer}
+		path := append([]string{binDir, h.dir, "/usr/bin", "/bin"}, programs.UnpackedDirs()...)
+		c.Env = []string{"PATH=" + strings.Join(path, ":"), "GORACE=" + os.Getenv("GORACE"), noNameServer}
 		if os.Geteuid() == 0 {
 			c.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: ordinaryUser, Gid: ordinaryUser}}
 		}

@@ -47,6 +47,8 @@ func standInsThatRun(t *testing.T, script string) string {
 var (
 	// otherPrograms matches the programs that pages run and that a system may lack.
 	otherPrograms = regexp.MustCompile(`\b(redis-server|redis-cli|python3|curl|apprise|logrotate|setsid)\b`)
+	// needsPython matches those that "make test" can't unpack.
+	needsPython = regexp.MustCompile(`\b(python3|apprise)\b`)
 	// runNumber matches the expressions with which GitHub counts its builds.
 	runNumber = regexp.MustCompile(`\$\{\{ github\.run_(number|id) \}\}`)
 	urlHost   = regexp.MustCompile(`\w://(?:[^\s/?@]*@)?([\w.-]+)`)

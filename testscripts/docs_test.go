@@ -44,7 +44,7 @@ func read(t *testing.T, page string) string {
 var indented = regexp.MustCompile(`(?m)^\n(?: {4}|\t)\S.*$`)
 
 // TestPages runs every code block that is not marked as text. Each runs in a directory of its own,
-// with files as the lock service. Blocks that name a server run in "make test-all".
+// with files as the lock service. Blocks that need a server or Python run in "make test-all".
 func TestPages(t *testing.T) {
 	for _, page := range pages(t) {
 		text := read(t, page)
@@ -61,7 +61,7 @@ func TestPages(t *testing.T) {
 			if strings.HasPrefix(block.text, "$ dlock inspect") {
 				continue // it shows days of history, which TestTranscriptsOfInspect creates in virtual time
 			}
-			if !integration.All && (block.language == "sql" || namesServer(block.text)) {
+			if !integration.All && (block.language == "sql" || namesServer(block.text) || needsPython.MatchString(block.text)) {
 				continue
 			}
 			t.Run(fmt.Sprintf("%s %d %s", strings.TrimPrefix(page, "../"), i+1, block.language), func(t *testing.T) {

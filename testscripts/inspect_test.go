@@ -144,7 +144,7 @@ func newTmux(t *testing.T, columns, rows int) *tmux {
 	cmd.Env = append(os.Environ(), "DLOCK_BACKEND=file://"+m.locks(), "LC_ALL=C.UTF-8", "TERM=xterm", "NO_COLOR=")
 	cmd.Dir = m.dir
 	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("tmux: %v\n%s(apt-get install tmux)", err, out)
+		t.Fatalf("tmux: %v\n%s", err, out)
 	}
 	t.Cleanup(func() { _ = m.command("kill-server").Run() })
 	m.await("the prompt", func(screen string) bool { return strings.HasSuffix(screen, "ready>") })

@@ -16,7 +16,8 @@ import (
 
 // TestRedisWithoutMemoryIsAnAlarm posts to a URL. The check first waits for the end of the outage, as a job would.
 func TestRedisWithoutMemoryIsAnAlarm(t *testing.T) {
-	integration.NeedsRoot(t) // a mount namespace keeps the default directory of locks untouched
+	integration.NeedsRoot(t)
+	integration.NeedsNamespaces(t) // a mount namespace keeps the default directory of locks untouched
 	t.Parallel()
 	server := redistest.Start(t)
 	inbox := make(chan string, 10)

@@ -24,6 +24,7 @@ import (
 // ordinary user in a fresh clone. Only a command for which the README shows an error may fail.
 func TestReadmeWorksWhenPasted(t *testing.T) {
 	integration.NeedsRoot(t)
+	integration.NeedsNamespaces(t)
 	user := startNewcomer(t)
 	for _, block := range codeBlocks(read(t, readme)) {
 		if block.language == "text" || block.language == "crontab" {

@@ -31,10 +31,34 @@ func provideFlock() error {
 }
 
 var (
+	usesProcps = regexp.MustCompile(`\b(ps -|pgrep|pkill)`)
+	asRoot     = regexp.MustCompile(`(?m)^\[root\]`)
+	asUser     = regexp.MustCompile(`(?m)^\[!root\]`)
+)
+
+// checkScriptNeeds skips the script that t is named after if it uses ps or its relatives, and the host lacks them.
+// It also reports lines that only root runs, unless the script has a replacement for each.
+func checkScriptNeeds(t testing.TB, files []string) {
+	i := slices.IndexFunc(files, func(file string) bool { return filepath.Base(file) == filepath.Base(t.Name())+".txtar" })
+	script, err := os.ReadFile(files[i])
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, program := range []string{"ps", "pgrep", "pkill"} {
+		if _, err := exec.LookPath(program); err != nil && usesProcps.Match(script) {
+			t.Skip("needs ps, pgrep and pkill")
+		}
+	}
+	if os.Geteuid() != 0 && len(asRoot.FindAll(script, -1)) > len(asUser.FindAll(script, -1)) {
+		t.Attr(integration.LeftOut, "needs root")
+	}
+}
+
+var (
 	linuxTool = regexp.MustCompile(`\b(setsid|prlimit|unshare|timeout -|stat -c|script -q|date -d|sed -i|head -c \d+M|BASHPID)|/proc/|/dev/full`)
 	// idleOnAMac matches a line that runs no program in a plain "go test" on macOS, and endOnAMac one that ends the script there.
 	idleOnAMac = regexp.MustCompile(`^(#|(! )?std(out|err) |\[(linux|linux-tools|root|integration|!portable)\])`)
-	endOnAMac  = regexp.MustCompile(`^\[(!linux|!linux-tools|!root|!integration|portable)\] (skip|stop)`)
+	endOnAMac  = regexp.MustCompile(`^\[(!linux|!linux-tools|!root|!integration|!namespaces|portable)\] (skip|stop)`)
 )
 
 func TestScriptsDeclareLinuxTools(t *testing.T) {

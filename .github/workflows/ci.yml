@@ -33,7 +33,17 @@ jobs:
           key: dlock-test-${{ matrix.target }}-${{ hashFiles('testscripts/servers/*/go.sum', 'testscripts/upgrade/releases.txt') }}
       # The checkout belongs to the host's user, and the tests are root: Git would refuse to tell the version.
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: .ci/install ${{ matrix.target }} # nothing for "make test"
       - run: make ${{ matrix.target }}
+  ordinary-user: # the README's two commands, on a machine that has MySQL and denies user namespaces
+    runs-on: ubuntu-latest
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v5
+      - uses: ./.github/actions/go
+      - run: test "$(id -u)" != 0
+      - run: make build && ./dlock run demo -- echo 'I have the lock'
+      - run: setpriv --no-new-privs make test # so that sudo would fail
   go-alone:
     strategy:
       fail-fast: false

@@ -32,7 +32,7 @@ func ask(t *testing.T, address, query string) (answer string, err error) {
 // TestVersionsOptionFiles gives the same files to dlock and to the mysql client.
 func TestVersionsOptionFiles(t *testing.T) {
 	t.Parallel()
-	client := daemon.Find(t, "mysql", "apt-get install mariadb-client")
+	client := daemon.Find(t, "mysql", "make test-all BACKEND=mysql")
 	one, other, dir, included := mysqltest.Start(t), mysqltest.Start(t), t.TempDir(), t.TempDir()
 	for _, server := range []*mysqltest.Server{one, other} {
 		server.Do("CREATE DATABASE e", "CREATE USER ann IDENTIFIED BY 'pw'", `CREATE USER odd IDENTIFIED BY 'a #"\\q;'`, "GRANT ALL ON *.* TO ann, odd")

@@ -89,7 +89,7 @@ func TestVersionsTLS(t *testing.T) {
 	daemon.Certificate(t, stranger, key)
 	daemon.Certificate(t, cert, key)
 	if os.Geteuid() == 0 { // the server runs as another user
-		if out, err := exec.Command("chown", "-R", "postgres", dir).CombinedOutput(); err != nil {
+		if out, err := exec.Command("chown", "-R", "nobody", dir).CombinedOutput(); err != nil {
 			t.Fatalf("%v\n%s", err, out)
 		}
 	}
@@ -135,7 +135,7 @@ const who = "SELECT concat_ws(' ', current_setting('port'), current_user, curren
 
 // TestVersionsPsql gives the same URLs, variables and files to dlock and to psql.
 func TestVersionsPsql(t *testing.T) {
-	psql := daemon.Find(t, "psql", "apt-get install postgresql-client")
+	psql := daemon.Find(t, "psql", "make test BACKEND=postgres")
 	one, two := postgrestest.Start(t, "password_encryption=scram-sha-256"), postgrestest.Start(t, "password_encryption=scram-sha-256")
 	one.Do("CREATE ROLE ann LOGIN PASSWORD 'first'", `CREATE ROLE bob LOGIN PASSWORD 'a:b\c'`)
 	two.Do("CREATE ROLE ann LOGIN PASSWORD 'second'", `CREATE ROLE "c+d" LOGIN PASSWORD 'third '`)

@@ -28,7 +28,7 @@ func TestVersionsRestore(t *testing.T) {
 	backendtest.Finds(t, b, time.Minute, backend.Warn, "database", "restore")
 	run := func(program string, args ...string) {
 		t.Helper()
-		if out, err := exec.Command(daemon.Find(t, program, "apt-get install postgresql-client"), args...).CombinedOutput(); err != nil {
+		if out, err := exec.Command(daemon.Find(t, program, "make test BACKEND=postgres"), args...).CombinedOutput(); err != nil {
 			t.Fatalf("%s: %v\n%s", program, err, out)
 		}
 	}

@@ -37,12 +37,3 @@ func Needs(t testing.TB, what string) {
 		t.Skipf("needs %s: run \"make test\", or set %s=1", what, variable)
 	}
 }
-
-// NeedsRoot skips a test unless integration tests run as root.
-func NeedsRoot(t testing.TB) {
-	t.Helper()
-	Needs(t, "root")
-	if os.Geteuid() != 0 {
-		t.Skip("needs root")
-	}
-}

@@ -36,7 +36,7 @@ func TestOnlyThisNumberCanBeReleased(t *testing.T) {
 }
 
 func TestPackagesSortByAge(t *testing.T) {
-	integration.Needs(t, "git and dpkg")
+	integration.NeedsDebian(t)
 	dir := t.TempDir()
 	if out, err := exec.Command("sh", "-c", `cd ../.. && cp --parents tools/version internal/version/version.go "$0"`, dir).CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
@@ -55,7 +55,7 @@ func TestPackagesSortByAge(t *testing.T) {
 	if got := versionAfter("true"); got != fromModule("") {
 		t.Errorf("without git, the version is %s", got)
 	}
-	older := "0.0.0~20261227000000.g0123456789ab" // as 0.4.0 named its packages
+	older := "0.9.0+20261231000000.g0123456789ab" // as text, it would come after 0.10.0
 	for _, step := range []struct{ script, suffix string }{
 		{"git init -qb main; commit 2027-01-01", `-20270101000000\.g[0-9a-f]{12}`},
 		{"echo >>tools/version", `-20270101000000\.g[0-9a-f]{12}\.dirty`},

@@ -9,6 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/dlock/dlock/backend/backendtest/daemon"
 	"github.com/dlock/dlock/backend/backendtest/mysqltest"
 	"github.com/dlock/dlock/backend/backendtest/postgrestest"
 )
@@ -63,7 +64,7 @@ func (p postgresServer) create(_ *testing.T, place int) string {
 }
 
 func (p postgresServer) dump(t *testing.T, place int) (entries []entry) {
-	c := exec.Command("pg_dump", "--inserts", "--no-owner", p.URL(placeName(place)))
+	c := exec.Command(daemon.Find(t, "pg_dump", "make test BACKEND=postgres"), "--inserts", "--no-owner", p.URL(placeName(place)))
 	c.Env, c.Stderr = append(c.Environ(), "PGOPTIONS=-c bytea_output=escape -c timezone=UTC"), t.Output()
 	out, err := c.Output()
 	check(t, err)

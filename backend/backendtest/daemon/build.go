@@ -9,8 +9,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/dlock/dlock/backend/backendtest/internal/cache"
 	"github.com/dlock/dlock/internal/integration"
+	"github.com/dlock/dlock/internal/integration/cache"
 )
 
 const (
@@ -27,6 +27,7 @@ func Build(path, name, program string) error {
 	if err != nil {
 		return err
 	}
+	announce(name)
 	c := exec.Command("go", "build", noDebugInfo, sharedStd, "-ldflags=-s -w", "-o", path, program)
 	c.Dir = module
 	return run(c)
@@ -34,8 +35,13 @@ func Build(path, name, program string) error {
 
 // Install builds a Go program in the directory path. It names its version, as in example.com/program@v1.0.0.
 func Install(path, program string) error {
+	announce(filepath.Base(program))
 	c := exec.Command("go", "install", noDebugInfo, sharedStd, "-ldflags=-s -w", program)
 	return run(c, "GOBIN="+path)
+}
+
+func announce(name string) {
+	fmt.Fprintf(os.Stderr, "Building %s, which can take several minutes.\n", name)
 }
 
 // userEnv is the environment before any test has changed it. Tests set HOME and HTTPS_PROXY, which would keep the go

@@ -21,6 +21,7 @@ import (
 
 	"github.com/dlock/dlock/backend/backendtest/internal/datadir"
 	"github.com/dlock/dlock/internal/integration"
+	"github.com/dlock/dlock/internal/integration/programs"
 )
 
 // Daemon is a process that a test has started.
@@ -83,11 +84,11 @@ func (d *Daemon) Log() string {
 }
 
 // Find returns the path of a program, or fails the test naming the command that
-// installs it.
+// installs it. It looks in PATH, in the system's directories for servers, and in the cache that "make test" fills.
 func Find(t testing.TB, program, install string) string {
 	t.Helper()
 	integration.Needs(t, program)
-	path, err := exec.LookPath(program)
+	path, err := programs.Find(program)
 	if err != nil {
 		t.Fatalf("%v; to install it: %s", err, install)
 	}

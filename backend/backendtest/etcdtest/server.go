@@ -20,7 +20,7 @@ import (
 	"github.com/dlock/dlock/backend/backendtest/daemon"
 )
 
-const install = "apt-get install etcd-server etcd-client"
+const install = "make test BACKEND=etcd"
 
 // Server is one etcd server on loopback ports.
 type Server struct {

@@ -34,7 +34,7 @@ const (
 )
 
 // install is the command to type if the server is missing.
-const install = "apt-get install mariadb-server"
+const install = "make test BACKEND=mysql"
 
 // Server is one server on a loopback port and a Unix socket.
 type Server struct {
@@ -84,7 +84,7 @@ func start(t testing.TB, clock *daemon.Clock, args []string) *Server {
 func (s *Server) install() {
 	s.t.Helper()
 	f := findFlavor(s.t)
-	empty := daemon.Cached(s.t, fmt.Sprintf("%s-%x", f.name, sha256.Sum256(f.version)), func(path string) error {
+	empty := daemon.Cached(s.t, fmt.Sprintf("%s-%x", f.name, sha256.Sum256(f.version(s.t))), func(path string) error {
 		if out, err := exec.Command(f.installer, append(common(path), f.installArgs...)...).CombinedOutput(); err != nil {
 			return fmt.Errorf("%s: %w\n%s", f.installer, err, out)
 		}
@@ -102,11 +102,7 @@ func (s *Server) install() {
 
 // common returns the options of both programs.
 func common(data string) []string {
-	args := []string{"--no-defaults", "--datadir=" + data}
-	if os.Geteuid() == 0 {
-		args = append(args, "--user=root")
-	}
-	return args
+	return []string{"--no-defaults", "--datadir=" + data}
 }
 
 func (s *Server) file(name string) string { return filepath.Join(s.Dir, name) }
@@ -123,6 +119,9 @@ func (s *Server) launch() error {
 		"--init-file=" + s.file("init.sql"), "--skip-name-resolve", "--innodb-buffer-pool-size=16M",
 		"--max-connections=2000", "--performance-schema=OFF", "--key-buffer-size=1M",
 	}, f.args, s.args)
+	if os.Geteuid() == 0 { // MariaDB's installer must not get this option, or it takes over a directory of the host's server
+		args = append(args, "--user=root")
+	}
 	if s.clock != nil {
 		program, args = s.clock.Under(program, args)
 	}

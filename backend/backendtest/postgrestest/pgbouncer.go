@@ -69,7 +69,7 @@ func (b *Bouncer) file(name string) string { return filepath.Join(b.dir, name) }
 
 func (b *Bouncer) launch() {
 	b.t.Helper()
-	name, args := asServer(b.t, daemon.Find(b.t, "pgbouncer", "apt-get install pgbouncer"), b.file("settings"))
+	name, args := asServer(b.t, daemon.Find(b.t, "pgbouncer", "make test-all BACKEND=postgres"), b.file("settings"))
 	b.Daemon = daemon.Start(b.t, b.file("log"), name, args...)
 	backendtest.Eventually(b.t, "PgBouncer answers", func() bool {
 		conn, err := net.Dial("tcp", b.Addr())

@@ -37,7 +37,7 @@ const (
 )
 
 // install is the command that installs a missing server.
-const install = "apt-get install postgresql"
+const install = "make test BACKEND=postgres"
 
 // Server is one PostgreSQL server on a loopback port.
 type Server struct {
@@ -86,7 +86,7 @@ func empty(t testing.TB) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return daemon.Cached(t, fmt.Sprintf("postgres-%x", sha256.Sum256(version)), func(path string) error {
+	return daemon.Cached(t, fmt.Sprintf("postgresql-%x", sha256.Sum256(version)), func(path string) error {
 		work := dir(t)
 		data, password := filepath.Join(work, "data"), filepath.Join(work, "password")
 		if err := os.WriteFile(password, []byte(Password), 0o644); err != nil {
@@ -110,30 +110,23 @@ func empty(t testing.TB) string {
 	})
 }
 
-// program returns the path of a program of the server. Debian keeps them out of PATH, so a server on PATH comes first.
+// program returns the path of one of PostgreSQL's programs.
 func program(t testing.TB, name string) string {
 	t.Helper()
-	if server, err := exec.LookPath("postgres"); err == nil {
-		if path, err := exec.LookPath(filepath.Join(filepath.Dir(server), name)); err == nil {
-			return path
-		}
-	}
-	found, _ := filepath.Glob("/usr/lib/postgresql/*/bin/" + name)
-	if len(found) == 0 {
-		return daemon.Find(t, name, install)
-	}
-	slices.Sort(found)
-	return found[len(found)-1]
+	return daemon.Find(t, name, install)
 }
 
-// asServer returns the command that runs a program as the user postgres, since the server refuses to run
+// nobody is the ID of a user and a group that every host has.
+const nobody = "65534"
+
+// asServer returns the command that runs a program as the user nobody, since the server refuses to run
 // as root. The program ends when the test dies.
 func asServer(t testing.TB, program string, args ...string) (string, []string) {
 	t.Helper()
 	if os.Geteuid() != 0 {
 		return program, args
 	}
-	as := []string{"--reuid=postgres", "--regid=postgres", "--clear-groups", "--pdeathsig=KILL", program}
+	as := []string{"--reuid=" + nobody, "--regid=" + nobody, "--clear-groups", "--pdeathsig=KILL", program}
 	return daemon.Find(t, "setpriv", "apt-get install util-linux"), append(as, args...)
 }
 
@@ -142,7 +135,7 @@ func dir(t testing.TB) string {
 	t.Helper()
 	d := datadir.InMemory(t)
 	if os.Geteuid() == 0 {
-		run(t, "chown", "postgres:postgres", d)
+		run(t, "chown", nobody+":"+nobody, d)
 	}
 	return d
 }

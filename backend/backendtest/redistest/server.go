@@ -75,7 +75,7 @@ var errPortTaken = errors.New("redis-server: the port is taken")
 // launch starts the process and waits until it answers.
 func (s *Server) launch() error {
 	s.t.Helper()
-	program := daemon.Find(s.t, "redis-server", "apt-get install redis-server")
+	program := daemon.Find(s.t, "redis-server", "make test BACKEND=redis")
 	args := []string{
 		"--port", strconv.Itoa(s.Port), "--bind", "127.0.0.1", "--unixsocket", s.Socket(),
 		"--save", "", "--dir", s.Dir,

@@ -13,7 +13,6 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
@@ -22,15 +21,6 @@ import (
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/daemon"
 	"github.com/dlock/dlock/backend/backendtest/internal/datadir"
-	"github.com/dlock/dlock/internal/integration"
-)
-
-const (
-	jar     = "/usr/share/java/zookeeper.jar"
-	install = "apt-get install zookeeper"
-	// others is what Debian's package depends on, but its jar does not name: the log,
-	// and Netty for TLS.
-	others = ":/usr/share/java/slf4j-log4j12.jar:/usr/share/java/log4j-1.2.jar:/usr/share/java/netty-codec.jar:/usr/share/java/netty-resolver.jar"
 )
 
 // Server is one ZooKeeper server on a loopback port.
@@ -62,7 +52,10 @@ func Start(t testing.TB, settings ...string) *Server {
 	t.Helper()
 	starting.Lock()
 	defer starting.Unlock()
-	s := start(t, append([]string{sharedClasses(t)}, settings...))
+	s, err := start(t, append([]string{sharedClasses(t)}, settings...))
+	if err != nil {
+		t.Fatal(err)
+	}
 	if !slices.ContainsFunc(settings, mayRefuseClients) {
 		s.warmUp()
 	}
@@ -84,34 +77,15 @@ func (s *Server) warmUp() {
 	})
 }
 
-func start(t testing.TB, settings []string) *Server {
+func start(t testing.TB, settings []string) (*Server, error) {
 	t.Helper()
 	for range 10 {
 		s := &Server{t: t, Port: daemon.FreePort(t), Dir: datadir.InMemory(t), settings: settings}
-		err := s.launch()
-		if err == nil {
-			return s
-		}
-		if !errors.Is(err, errPortTaken) {
-			t.Fatal(err)
+		if err := s.launch(); !errors.Is(err, errPortTaken) {
+			return s, err
 		}
 	}
-	t.Fatal("zookeeper: each port was taken before it could use it")
-	panic("unreachable")
-}
-
-// sharedClasses returns Java's option for a class archive, which halves the processor time of a server's start. The first call
-// starts a server and stops it, and Java writes the archive when it exits.
-func sharedClasses(t testing.TB) string {
-	t.Helper()
-	return "-XX:SharedArchiveFile=" + daemon.Cached(t, "zookeeper-classes.jsa", func(path string) error {
-		s := start(t, []string{"-XX:ArchiveClassesAtExit=" + path})
-		if err := syscall.Kill(s.PID(), syscall.SIGTERM); err != nil {
-			return err
-		}
-		<-s.Exited()
-		return nil
-	})
+	return nil, errors.New("zookeeper: each port was taken before it could use it")
 }
 
 var errPortTaken = errors.New("zookeeper: the port is taken")
@@ -126,10 +100,6 @@ func (s *Server) launch() error {
 // run starts the process.
 func (s *Server) run() {
 	s.t.Helper()
-	integration.Needs(s.t, "ZooKeeper")
-	if _, err := os.Stat(jar); err != nil {
-		s.t.Fatalf("%v; to install it: %s", err, install)
-	}
 	lines := append(slices.Clone(defaults), "dataDir="+s.Dir, "clientPort="+strconv.Itoa(s.Port))
 	java := []string{"-Xmx64m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData", "-Dzookeeper.skipACL=no",
 		"-Dlog4j.configuration=file:" + filepath.Join(s.Dir, "log4j.properties")}
@@ -143,7 +113,7 @@ func (s *Server) run() {
 	s.write("zoo.cfg", strings.Join(lines, "\n")+"\n")
 	s.write("log4j.properties", "log4j.rootLogger=WARN, A\nlog4j.appender.A=org.apache.log4j.ConsoleAppender\n"+
 		"log4j.appender.A.layout=org.apache.log4j.PatternLayout\nlog4j.appender.A.layout.ConversionPattern=%d %p %c{1} %m%n\n")
-	args := append(java, "-cp", jar+others, "org.apache.zookeeper.server.quorum.QuorumPeerMain", filepath.Join(s.Dir, "zoo.cfg"))
+	args := append(java, "-cp", classPath(s.t), "org.apache.zookeeper.server.quorum.QuorumPeerMain", filepath.Join(s.Dir, "zoo.cfg"))
 	s.Daemon = daemon.Start(s.t, filepath.Join(s.Dir, "log"), daemon.Find(s.t, "java", install), args...)
 }
 

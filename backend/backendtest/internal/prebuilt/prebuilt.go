@@ -9,7 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dlock/dlock/backend/backendtest/internal/cache"
+	"github.com/dlock/dlock/internal/integration/cache"
+	"github.com/dlock/dlock/internal/integration/programs"
 )
 
 // Server describes a program that can replace a pinned server.
@@ -26,7 +27,7 @@ func (s Server) Find(t testing.TB) (path string, ok bool) {
 	if os.Getenv("DLOCK_TEST_ANY_VERSION") != "1" || cache.Has(s.Pinned) {
 		return "", false
 	}
-	if path, err := exec.LookPath(s.Program); err == nil {
+	if path, err := programs.FindInstalled(s.Program); err == nil {
 		return path, true
 	}
 	name := "conda-" + strings.ReplaceAll(s.Package, "=", "-") // env(1) takes a path with = for a variable
@@ -40,6 +41,9 @@ func (s Server) Find(t testing.TB) (path string, ok bool) {
 
 func (s Server) install(dir string) error {
 	c := exec.Command("micromamba", "create", "--quiet", "--yes", "--prefix", dir, "--override-channels", "--channel", "conda-forge", s.Package)
+	if c.Err == nil {
+		fmt.Fprintf(os.Stderr, "Downloading %s from conda-forge.\n", s.Package)
+	}
 	if out, err := c.CombinedOutput(); err != nil {
 		return fmt.Errorf("%w\n%s", err, out)
 	}

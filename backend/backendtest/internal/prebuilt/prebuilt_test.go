@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dlock/dlock/backend/backendtest/internal/cache"
+	"github.com/dlock/dlock/internal/integration/cache"
 )
 
 func TestFind(t *testing.T) {

@@ -27,17 +27,11 @@ func Get(name string, create func(path string) error) (string, error) {
 	if err != nil || Has(name) {
 		return path, err
 	}
-	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-		return "", err
-	}
-	guard, err := os.OpenFile(path+".lock", os.O_CREATE|os.O_RDWR, 0o600)
+	unlock, err := Lock(path)
 	if err != nil {
 		return "", err
 	}
-	defer guard.Close()
-	if err := syscall.Flock(int(guard.Fd()), syscall.LOCK_EX); err != nil {
-		return "", err
-	}
+	defer unlock()
 	if Has(name) {
 		return path, nil
 	}
@@ -48,4 +42,20 @@ func Get(name string, create func(path string) error) (string, error) {
 		return "", err
 	}
 	return path, os.Rename(path+".new", path)
+}
+
+// Lock waits until no other process is working on path.
+func Lock(path string) (unlock func(), err error) {
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+		return nil, err
+	}
+	f, err := os.OpenFile(path+".lock", os.O_CREATE|os.O_RDWR, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX); err != nil {
+		f.Close()
+		return nil, err
+	}
+	return func() { f.Close() }, nil
 }

@@ -1,0 +1,131 @@
+package programs
+
+import (
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/dlock/dlock/internal/integration"
+)
+
+// repository builds two packages, and configures apt for a host that has the second one, and a third that conflicts.
+const repository = `
+umask 022
+package() {
+	mkdir -p $1/DEBIAN
+	printf 'Package: %s\nVersion: 1\nArchitecture: all\nMaintainer: dlock\nDescription: test\n%s\n' $1 "$2" >$1/DEBIAN/control
+	dpkg-deb --root-owner-group --build $1 $1.deb
+	cat $1/DEBIAN/control >>Packages
+	printf 'Filename: ./%s.deb\nSize: %s\nSHA256: %s\n\n' $1 $(wc -c <$1.deb) $(sha256sum <$1.deb | cut -c1-64) >>Packages
+}
+mkdir -p demo/usr/sbin settings/etc etc/apt.conf.d etc/preferences.d
+printf '#!/bin/sh\ncat "$0.conf"; echo "$@"\n' >demo/usr/sbin/demo-server
+cp demo/usr/sbin/demo-server demo/usr/sbin/demo-setup
+chmod 4755 demo/usr/sbin/*
+ln -s /etc/demo.conf demo/usr/sbin/demo-server.conf
+echo configured >settings/etc/demo.conf
+package demo 'Depends: settings'
+package settings 'Conflicts: rival'
+printf 'Package: %s\nStatus: hold ok installed\nVersion: 1\nArchitecture: all\n\n' settings rival >status
+echo "deb [trusted=yes] copy:$PWD ./" >etc/sources.list
+echo "APT::Update::Post-Invoke { \"touch $PWD/hooked\"; };" >etc/apt.conf.d/hook
+echo "Dir::Etc \"$PWD/etc\"; Dir::State::status \"$PWD/status\"; APT::Sandbox::User \"root\";" >apt.conf
+`
+
+// useRepository makes demo-server the only bundle, with an empty cache. It returns the directory with the archives.
+func useRepository(t *testing.T) string {
+	integration.NeedsDebian(t)
+	dir := t.TempDir()
+	c := exec.Command("sh", "-ec", repository)
+	c.Dir = dir
+	_, err := output(c)
+	check(t, err)
+	t.Setenv("APT_CONFIG", filepath.Join(dir, "apt.conf"))
+	t.Setenv("DLOCK_TEST_SERVERS", filepath.Join(t.TempDir(), "my cache"))
+	original := Bundles
+	t.Cleanup(func() { Bundles = original })
+	Bundles = []Bundle{{Packages: []string{"demo"}, programs: []program{{name: "demo-server", args: "last"}, {name: "demo-setup"}}}}
+	return dir
+}
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func wantServer(t *testing.T, want string) {
+	t.Helper()
+	path, err := Find("demo-server")
+	check(t, err)
+	if got, err := output(exec.Command(path, "first")); got != want {
+		t.Errorf("the server printed %q, %v; want %q", got, err, want)
+	}
+}
+
+const unpackedOutput = "configured\nfirst last\n"
+
+func TestUnpackLeavesTheHostAlone(t *testing.T) {
+	dir := useRepository(t)
+	check(t, Unpack(Bundles, io.Discard))
+	wantServer(t, unpackedOutput)
+	if exists(filepath.Join(dir, "hooked")) {
+		t.Error("apt ran one of the host's hooks")
+	}
+	info, err := os.Stat(filepath.Join(Bundles[0].root(), "usr/sbin/demo-server"))
+	check(t, err)
+	if info.Mode()&fs.ModeSetuid != 0 {
+		t.Error("the cache has a setuid program")
+	}
+}
+
+func TestUnpackAfterAnInterruption(t *testing.T) {
+	archive := filepath.Join(useRepository(t), "settings.deb")
+	whole, err := os.ReadFile(archive)
+	check(t, err)
+	check(t, os.WriteFile(archive, whole[:len(whole)/2], 0o644))
+	if err := Unpack(Bundles, io.Discard); err == nil || Bundles[0].Available() {
+		t.Fatalf("half a download gave the error %v, and available = %v", err, Bundles[0].Available())
+	}
+	check(t, os.WriteFile(archive, whole, 0o644))
+	check(t, os.MkdirAll(filepath.Join(CacheDir(), "apt/work/bundle/bin/demo-server"), 0o755))
+	check(t, Unpack(Bundles, io.Discard))
+	wantServer(t, unpackedOutput)
+}
+
+func TestConcurrentRunsUnpackOnce(t *testing.T) {
+	useRepository(t)
+	var progress [2]strings.Builder
+	var runs sync.WaitGroup
+	for i := range progress {
+		runs.Go(func() {
+			if err := Unpack(Bundles, &progress[i]); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	runs.Wait()
+	if got := fmt.Sprint(&progress[0], &progress[1]); strings.Count(got, "demo") != 1 {
+		t.Errorf("the runs printed %q", got)
+	}
+	wantServer(t, unpackedOutput)
+}
+
+func TestOnlyACompleteInstallationReplacesTheCache(t *testing.T) {
+	useRepository(t)
+	check(t, Unpack(Bundles, io.Discard))
+	host := t.TempDir()
+	t.Setenv("PATH", host+":"+os.Getenv("PATH"))
+	for _, name := range Bundles[0].Names() {
+		wantServer(t, unpackedOutput)
+		check(t, os.WriteFile(filepath.Join(host, name), []byte("#!/bin/sh\necho installed\n"), 0o755))
+	}
+	wantServer(t, "installed\n")
+}
