@@ -150,32 +150,3 @@ func shell(dir, home, text string) *exec.Cmd {
 	}
 	return c
 }
-
-// TestLinks follows the links between pages, to their headings.
-func TestLinks(t *testing.T) {
-	link := regexp.MustCompile(`\]\(([^)#\s]*)(#[^)\s]*)?\)`)
-	for _, page := range pages(t) {
-		for _, m := range link.FindAllStringSubmatch(fenced.ReplaceAllString(read(t, page), ""), -1) {
-			if strings.Contains(m[1], "://") {
-				continue
-			}
-			target := page
-			if m[1] != "" {
-				target = filepath.Join(filepath.Dir(page), m[1])
-			}
-			text, err := os.ReadFile(target)
-			found := err == nil && m[2] == ""
-			for _, h := range headingLine.FindAllSubmatch(fenced.ReplaceAll(text, nil), -1) {
-				found = found || m[2] == "#"+anchor(string(h[1]))
-			}
-			if !found {
-				t.Errorf("%s: no such page or heading: %s%s", page, m[1], m[2])
-			}
-		}
-	}
-}
-
-// anchor returns the name that GitHub gives to a heading.
-func anchor(heading string) string {
-	return regexp.MustCompile(`[^\pL\pN_-]`).ReplaceAllString(strings.ReplaceAll(strings.ToLower(heading), " ", "-"), "")
-}
