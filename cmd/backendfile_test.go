@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/integration"
 	"github.com/dlock/dlock/internal/limited"
 	"github.com/dlock/dlock/internal/locks/target"
 )
@@ -57,7 +58,7 @@ func TestNoMessageShowsASecret(t *testing.T) {
 		return all[random.IntN(len(all))]
 	}
 	path, opened := filepath.Join(dir, "backend"), 0
-	for range 10000 {
+	for range integration.Rounds(10000) {
 		secret := "hunter" + pick("||||@|/|?|#|%|%zz|&|;|,|:|=|+| |\n|\"|'|[|\\|ü|://|?a=|@/|/@") + "hunter"
 		host := pick("localhost|localhost:1|localhost:1,localhost:2,localhost:3|[::1]|localhost:x|[::1|") + pick("|/0|/db|/a/b|/%zz")
 		url := pick("redis|rediss|valkey|redis+cluster|redis+sentinel|redis+unix|redlock|tair|zk|consul|etcd|mysql|jdbc:mysql|postgres|s3|k8s|http|") +

@@ -37,3 +37,11 @@ func Needs(t testing.TB, what string) {
 		t.Skipf("needs %s: run \"make test\", or set %s=1", what, variable)
 	}
 }
+
+// Rounds returns how many inputs a seeded test tries: all of them in "make test-all", and otherwise the first quarter.
+func Rounds(all int) int {
+	if All {
+		return all
+	}
+	return all / 4
+}
