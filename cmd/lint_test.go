@@ -35,6 +35,8 @@ AT2 DAILY j -- job => 1 job
 9 2 * * * DAILY j -- job => 1 job
 30 2 * * * DAILY --max-late 20m --wait 20m j -- job => 1 job
 30 2 * * * DAILY --max-late $LATE j -- job => 1 job
+AT2 DAILY --warn-after 1h --max-run $MAX j -- job => 1 job
+AT2 DAILY --warn-after $WARN --max-run 1h j -- job => 1 job
 0~5 2 * * * DAILY j -- job => 1 job
 @hourly DAILY --retry-failed j -- job => 1 job
 @hourly DAILY $MORE j -- job => 1 job
@@ -130,6 +132,8 @@ AT2 dlock run --cron */5 * * * * j -- job => error: dlock run rejects this line:
 AT2 DAILY --max-run soon j -- job => invalid value for --max-run
 AT2 DAILY --shared j -- job => error: j: dlock run rejects
 AT2 DAILY --report a --report-fd 3 j -- job => error: j: dlock run rejects
+AT2 dlock run --warn-after 1h j -- job => error: j: dlock run rejects this line: --warn-after needs
+AT2 DAILY --warn-after 1h --max-run 60m j -- job => error: j: dlock run rejects this line: --warn-after must be shorter
 AT2 DAILY -- /bin/job => error: dlock run rejects this line: missing command
 DLOCK_GRACE=soon⏎AT2 DAILY j -- job => error: j: dlock run rejects this line: DLOCK_GRACE
 DLOCK_BACKEND=reddis://host⏎AT2 DAILY j -- job => error: j: dlock run rejects this line: DLOCK_BACKEND

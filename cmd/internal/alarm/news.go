@@ -160,7 +160,7 @@ func (s sight) classify(n *news, faults []fault, old, next memory) {
 		switch {
 		case inDigest && present != old.Rest:
 			n.changed = append(n.changed, f)
-		case inDigest, wouldRepeat, !f.hasOtherKind(e.Kinds):
+		case inDigest, wouldRepeat, !f.hasOtherKind(e.Kinds) && !f.failsLongRun(e.Kinds):
 			n.open = append(n.open, f)
 		default:
 			n.alarms = append(n.alarms, f)
@@ -173,6 +173,9 @@ func (s sight) classify(n *news, faults []fault, old, next memory) {
 
 // found returns the entry of a fault that is present.
 func (s sight) found(e entry, f fault) entry {
+	if f.failsLongRun(e.Kinds) {
+		e.Kinds |= status.FailedLong
+	}
 	e.Kinds |= f.kinds()
 	e.Clear = 0
 	e.Since = cmp.Or(e.Since, s.now)
@@ -211,6 +214,8 @@ func (s sight) notFound(e entry, remind bool) (entry, ending) {
 		return e, recovered
 	case slices.ContainsFunc(s.Findings, func(f status.Finding) bool { return topicOf(f).Lock == e.Lock }):
 		return e, notEnded // its problem may hide the job
+	case s.seesLongRun(e):
+		return e, notEnded
 	case s.Jobs[e.Lock] == 0:
 		return e, forgotten
 	}
