@@ -76,7 +76,7 @@ On a terminal the output is colored, unless NO_COLOR is set.
 --check prints nothing if all is well. Otherwise it exits with 1 and reports:
 
   - --cron and --once-per jobs that failed, crashed or missed a run, or that
-    failed twice within an hour
+    failed twice within an hour or are running longer than their --warn-after
   - any other lock you name, if its last run failed
   - problems, and names that the lock service doesn't know
 
