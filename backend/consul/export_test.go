@@ -1,0 +1,8 @@
+//go:build testall
+
+package consul
+
+const (
+	MaxOps     = mostOps
+	MaxRemoved = mostRemoved
+)

@@ -1,0 +1,8 @@
+//go:build testall
+
+package etcd
+
+const (
+	BatchSize = batchSize
+	PageSize  = pageSize
+)

@@ -1,0 +1,5 @@
+//go:build testall
+
+package zookeeper
+
+const Pipelined = pipelined
