@@ -165,7 +165,7 @@ func TestServiceThatDoesNotWorkIsFoundFirst(t *testing.T) {
 func TestReportAsJSON(t *testing.T) {
 	r := Report{Clients: 2, Hold: seconds(5 * time.Millisecond), Services: []*Result{{
 		Service:    "s",
-		Contention: &Contended{HandOver: newLatency(), turns: []int{3, 1}, drained: 2, draining: 20 * time.Millisecond, requests: 8, counted: 4},
+		Contention: &Contended{HandOver: newLatency(), turns: []int{3, 1}, drained: 2, draining: 20 * time.Millisecond, busy: traffic{requests: 8}, counted: 4},
 		Tally:      Tally{Holds: 4, Overlaps: 1},
 	}}}
 	r.Services[0].Contention.HandOver.record(2 * time.Millisecond)

@@ -60,8 +60,9 @@ type Contended struct {
 	turns    []int         // how often each client got the lock
 	drained  int           // clients that were waiting when the time was over
 	draining time.Duration // how long it took to serve them
-	requests uint64        // counted by the service during counted turns
-	counted  int
+	counted  int           // turns during which the service has counted requests
+	busy     traffic       // during those turns
+	idle     traffic       // between the rounds
 }
 
 // Fairness returns Jain's index: 1 if all n clients got the lock equally often, 1/n if only
@@ -83,8 +84,15 @@ func (c *Contended) Drain(hold time.Duration) float64 {
 }
 
 // Cost returns the number of requests per turn, including renewals and waiting. It returns 0 if
-// the service does not count requests.
-func (c *Contended) Cost() float64 { return per(float64(c.requests), float64(c.counted)) }
+// the service does not count requests, or if other clients have distorted the count.
+func (c *Contended) Cost() float64 {
+	if c.hasOtherClients() {
+		return 0
+	}
+	return per(float64(c.busy.requests), float64(c.counted))
+}
+
+func (c *Contended) hasOtherClients() bool { return c.idle.rate() > maxOthersShare*c.busy.rate() }
 
 // Programs is the result of running dlock run.
 type Programs struct {

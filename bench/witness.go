@@ -105,6 +105,9 @@ func (s *Result) Verdict() string {
 	default:
 		text = fmt.Sprintf("No overlap in %s acquisitions.", thousands(s.Competing))
 	}
+	if s.Contention != nil && s.Contention.hasOtherClients() {
+		text += " Requests aren't shown, because other clients were using the server."
+	}
 	if s.Errors > 0 {
 		text += fmt.Sprintf(" Errors: %s. The first: %s", thousands(s.Errors), s.FirstError)
 	}

@@ -71,15 +71,23 @@ type queue struct {
 	handOver *Latency
 }
 
-// contention lets all clients compete for one lock. When d is over, each waiter still gets
-// the lock once.
+// contention lets all clients compete for one lock.
 func (t *target) contention(ctx context.Context, d time.Duration) {
 	if t.result.Contention == nil {
 		t.result.Contention = &Contended{Waiters: t.Clients - 1, HandOver: newLatency(), turns: make([]int, t.Clients)}
 	}
 	r := t.result.Contention
 	q := &queue{name: t.name("one"), turns: r.turns, handOver: r.HandOver}
-	before, counts := t.requests(ctx)
+	if busy, idle, ok := measureTraffic(ctx, t.clients[0], func() { t.compete(ctx, q, d) }); ok && ctx.Err() == nil {
+		r.busy.add(busy)
+		r.idle.add(idle)
+		r.counted += q.tally.Holds
+	}
+}
+
+// compete lets the clients take turns. When d is over, each waiter still gets the lock once.
+func (t *target) compete(ctx context.Context, q *queue, d time.Duration) {
+	r := t.result.Contention
 	var all sync.WaitGroup
 	end := time.Now().Add(d)
 	var steady int // turns until end
@@ -104,10 +112,6 @@ func (t *target) contention(ctx context.Context, d time.Duration) {
 	}
 	r.drained += q.tally.Holds - steady
 	r.draining += time.Since(end)
-	if after, ok := t.requests(ctx); ok && counts {
-		r.requests += after - before - 1
-		r.counted += q.tally.Holds
-	}
 }
 
 // turn waits for the lock, keeps it for t.Hold, and releases it.
@@ -145,16 +149,6 @@ func (q *queue) holds() int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.tally.Holds
-}
-
-// requests returns how many requests the service has served, if it can tell.
-func (t *target) requests(ctx context.Context) (uint64, bool) {
-	c, ok := t.clients[0].(backend.Counter)
-	if !ok {
-		return 0, false
-	}
-	n, err := c.Requests(ctx)
-	return n, err == nil // this user may lack the right to read statistics
 }
 
 // processes runs dlock run in one client, and then in all clients at once for the same lock.
