@@ -189,8 +189,8 @@ func TestReplacedLeaderKnowsNoLease(t *testing.T) {
 	backendtest.MustRelease(t, w.Hold(t))
 }
 
-// TestWatches checks that a waiter stays with a server that works, and that each watch continues where the last one
-// ended.
+// TestWatches checks that a waiter stays with a server that works, and that no watch begins in the past, which etcd
+// serves late.
 func TestWatches(t *testing.T) {
 	t.Parallel()
 	type watch struct {
@@ -220,7 +220,7 @@ func TestWatches(t *testing.T) {
 	for range 2 {
 		server.Post("kv/put", map[string]any{"key": []byte("y")})
 		next := backendtest.Receive(t, watches, "another watch")
-		if next.host != last.host || next.revision <= last.revision {
+		if next.host != last.host || next.revision != 0 {
 			t.Fatalf("%+v after %+v", next, last)
 		}
 		last = next

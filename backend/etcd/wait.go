@@ -3,7 +3,6 @@ package etcd
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/dlock/dlock/internal/boottime"
@@ -31,8 +30,7 @@ func (a *acquisition) Wait(ctx context.Context) error {
 	return nil // the next try joins the queue
 }
 
-// refresh renews the lease between two watches, and reports whether our entry or one ahead has changed. The next watch
-// begins at the revision of this answer. From an older one, etcd would read all changes since then.
+// refresh renews the lease between two watches, and reports whether our entry or one ahead has changed.
 func (a *acquisition) refresh(ctx context.Context) (bool, error) {
 	ctx, cancel := retry.WithTimeout(ctx, min(a.lease.ttl/3, answerTimeout))
 	defer cancel()
@@ -50,12 +48,8 @@ func (a *acquisition) refresh(ctx context.Context) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	same := 0
-	for _, p := range r.pairs {
-		if p.Changed <= a.ahead.revision && slices.Contains(a.ahead.keys, string(p.Key)) {
-			same++
-		}
-	}
+	ahead := *a.ahead
+	ahead.changes = true // a new value may mean a longer lease, which this waiter must remember
 	a.ahead.revision = r.Revision
-	return same < len(a.ahead.keys) || len(r.parts[1]) == 0, nil
+	return ahead.changedIn(r.parts[0]) || len(r.parts[1]) == 0, nil
 }
