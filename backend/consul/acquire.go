@@ -1,10 +1,13 @@
 package consul
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
+
+	"github.com/hashicorp/consul/api"
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/contend"
@@ -58,13 +61,19 @@ func (a *acquisition) Try(ctx context.Context) (backend.Hold, error) {
 }
 
 func (a *acquisition) try(ctx context.Context) (*hold, error) {
-	if a.session == nil {
-		if err := a.start(ctx); err != nil {
-			return nil, err
-		}
+	var mark *api.KVPair
+	var err error
+	switch {
+	case a.session == nil && a.created == 0:
+		mark, err = a.startAndMark(ctx)
+	case a.session == nil:
+		err = a.start(ctx)
 	}
-	if a.req.Mode.Kind == backend.Exclusive && (a.obstacle == nil || a.obstacle.first) && a.memory.Clear() {
-		h, err := a.takeFree(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if checks := a.stillFree(mark); checks != nil && a.req.Mode.Kind == backend.Exclusive && a.memory.Clear() {
+		h, err := a.takeFree(ctx, checks)
 		if h != nil || err != nil {
 			return h, err
 		}
@@ -148,6 +157,10 @@ func (a *acquisition) takeTurn(ctx context.Context, v *view) (*hold, error) {
 	if !a.memory.Clear() {
 		a.obstacle = &obstacle{joined: true}
 		return nil, a.memory.Busy()
+	}
+	if own == nil && v.lock == nil && v.waiting == nil { // nothing would reveal another holder, see lockdelay.go
+		_, err := a.markFree(ctx)
+		return nil, cmp.Or(err, errChanged)
 	}
 	in := a.holderInfo()
 	c, err := kindOf(a.req.Mode).take(ctx, a.b, v, a.session, in)

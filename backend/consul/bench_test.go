@@ -126,8 +126,8 @@ func BenchmarkCommands(b *testing.B) {
 	}
 }
 
-// TestRequestsAreCounted checks the number of writes for one lock: create a session, take the lock,
-// release it, and end the session.
+// TestRequestsAreCounted checks the number of writes for one lock: create a session, mark the lock,
+// take it, release it, and end the session.
 func TestRequestsAreCounted(t *testing.T) {
 	t.Parallel()
 	b := open(t, consultest.Start(t).URL(), "")
@@ -143,7 +143,7 @@ func TestRequestsAreCounted(t *testing.T) {
 	for range 10 {
 		backendtest.MustRelease(t, backendtest.MustAcquire(t, b, backendtest.Request("j", backendtest.Exclusive)))
 	}
-	if wrote := count() - before; wrote < 40 || wrote > 50 { // the agent also writes
-		t.Errorf("%d writes, want 4 for each lock", wrote)
+	if wrote := count() - before; wrote < 50 || wrote > 60 { // the agent also writes
+		t.Errorf("%d writes, want 5 for each lock", wrote)
 	}
 }

@@ -46,6 +46,13 @@ func forWatcher(ctx context.Context) context.Context {
 	return context.WithValue(ctx, watcherKey{}, true)
 }
 
+type noKeepAliveKey struct{}
+
+// withoutKeepAlive returns a context for a request whose connection is closed afterward.
+func withoutKeepAlive(ctx context.Context) context.Context {
+	return context.WithValue(ctx, noKeepAliveKey{}, true)
+}
+
 // keysLimit is the size of the longest list of keys, in bytes. Consul cannot split it into pages.
 const keysLimit = 256 << 20
 
@@ -54,6 +61,10 @@ func (c connections) RoundTrip(req *http.Request) (*http.Response, error) {
 	pool, limit := c.usual, int64(limited.Record)
 	if req.Context().Value(watcherKey{}) != nil {
 		pool = c.watchers
+	}
+	if req.Context().Value(noKeepAliveKey{}) != nil {
+		req = req.Clone(req.Context())
+		req.Close = true
 	}
 	if req.URL.Query().Has("keys") {
 		limit = keysLimit

@@ -39,6 +39,7 @@ type Backend struct {
 	partial  sync.Once // warns that the token may list only some locks
 	reloader backend.Reloader[Options]
 	accepted atomic.Bool // Consul has accepted the credentials before
+	marked   atomic.Bool // startAndMark has been called before
 	calls    pending.Calls
 	watches  watches.Limit
 

@@ -42,7 +42,7 @@ func (k keys) entry(id string) string { return k.queueDir + id }
 func (k keys) run(id string) string { return k.queueDir + runDir + id }
 
 // waiting returns the key that exists while the queue may have waiters. It lets a newcomer take a
-// free lock in one request, without reading the queue.
+// free lock without reading the queue; see markFree.
 func (k keys) waiting() string { return k.queueDir + waitingKey }
 
 // keys returns the keys of a lock, or ErrInvalid for a bad name.

@@ -39,11 +39,9 @@ func (slots) take(_ context.Context, _ *Backend, v *view, s *session, in info) (
 	}
 	sem.Holders[s.id] = true
 	ops := append(v.checkDelays(s, crashed), lockSlot(v.keys, s.id))
-	if v.semaphore != nil {
-		return change{ops: append(ops, replace(v.lock, sem))}, nil
-	}
-	// The command of the last exclusive holder may still be stopping. Consul applies the lock-delay
-	// only to requests that lock the key, so this one locks and unlocks it.
+	// The command of the last exclusive holder may still be stopping, even if another program has created
+	// the semaphore since. Consul applies the lock-delay only to requests that lock the key, so this
+	// one locks and unlocks it.
 	return change{ops: append(ops, v.checkLock(), lock(v.keys.lock(), s.id, sem), unlock(v.keys.lock(), s.id, sem))}, nil
 }
 

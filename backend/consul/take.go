@@ -13,15 +13,11 @@ import (
 	"github.com/dlock/dlock/internal/boottime"
 )
 
-// takeFree takes an exclusive lock in one request if it is free and nobody is ahead in the queue.
+// takeFree takes an exclusive lock in one request if it is free and the checks of stillFree pass.
 // Otherwise it returns nil.
-func (a *acquisition) takeFree(ctx context.Context) (*hold, error) {
-	first := []*api.KVTxnOp{checkMissing(a.keys.waiting())}
-	if a.obstacle != nil {
-		first = []*api.KVTxnOp{checkMissing(a.obstacle.keys[0].Key), checkExists(a.keys.entry(a.id()))} // else both may have vanished
-	}
+func (a *acquisition) takeFree(ctx context.Context, checks []*api.KVTxnOp) (*hold, error) {
 	in := a.holderInfo()
-	r, err := a.take(ctx, change{ops: append(first, checkMissing(a.keys.lock()), lock(a.keys.lock(), a.session.id, in))}, in)
+	r, err := a.take(ctx, change{ops: append(checks, checkMissing(a.keys.lock()), lock(a.keys.lock(), a.session.id, in))}, in)
 	if err != nil || !r.ok {
 		return nil, err
 	}

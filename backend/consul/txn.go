@@ -123,6 +123,9 @@ func checkIndex(key string, index uint64) *api.KVTxnOp {
 
 func put(key string, v any) *api.KVTxnOp { return storing(api.KVSet, key, v) }
 
+// create stores v unless the key exists.
+func create(key string, v any) *api.KVTxnOp { return storing(api.KVCAS, key, v) }
+
 // replace stores v unless the key has changed since p was read.
 func replace(p *api.KVPair, v any) *api.KVTxnOp {
 	o := storing(api.KVCAS, p.Key, v)

@@ -31,7 +31,8 @@ type obstacle struct {
 	keys    []*api.KVPair
 	changes bool
 
-	first bool // there is one key, and it is that of the only entry ahead of the waiter
+	onlyHolder bool // the one key is the only entry ahead, and its session holds the lock. A shared holder's does not
+	holderLeft bool // Wait has seen that this entry is deleted
 }
 
 // ahead returns the entries in the queue that a waiter must watch.
@@ -41,7 +42,9 @@ func (v *view) ahead(d queue.Decision) obstacle {
 		o.keys = append(o.keys, v.entries[i].pair)
 	}
 	if len(o.keys) == 1 {
-		o.prefix, o.first = o.keys[0].Key, d.Watch[0] == 0
+		first := v.entries[0]
+		o.prefix = o.keys[0].Key
+		o.onlyHolder = d.Watch[0] == 0 && v.holds(first) && first.Mode.Kind != backend.Shared
 	}
 	return o
 }
@@ -103,7 +106,10 @@ func (a *acquisition) wait(ctx context.Context) error {
 		}
 		d := min(longestQuery, renewal.Sub(boottime.Now()))
 		gone, err := a.b.watches.Await(ctx, &a.place, a.req.Name, a.created, d, func(d time.Duration) (bool, error) {
-			return a.b.awaitKeys(ctx, a.obstacle.prefix, a.obstacle.index(), d, a.obstacle.gone)
+			return a.b.awaitKeys(ctx, a.obstacle.prefix, a.obstacle.index(), d, func(found api.KVPairs) bool {
+				a.obstacle.holderLeft = a.obstacle.onlyHolder && len(found) == 0
+				return a.obstacle.gone(found)
+			})
 		})
 		if gone || err != nil {
 			return err
@@ -132,7 +138,7 @@ func (v *view) keepOrder(own *entry) []*api.KVTxnOp {
 	case v.waiting == nil:
 		return []*api.KVTxnOp{checkMissing(v.keys.waiting())}
 	case !othersWait:
-		return []*api.KVTxnOp{checkUnchanged(v.waiting), remove(v.waiting.Key)}
+		return removeMark(v.waiting)
 	case own == nil:
 		return []*api.KVTxnOp{checkUnchanged(v.waiting)}
 	}
