@@ -3,8 +3,10 @@
 package torture_test
 
 import (
+	"context"
 	"math/rand/v2"
 	"net/http"
+	"os/exec"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,12 +14,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/uuid"
 	"github.com/hashicorp/consul/api"
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/consultest"
 	"github.com/dlock/dlock/backend/backendtest/torture"
+	"github.com/dlock/dlock/internal/boottime"
 )
 
 // consulCluster is three servers that soon notice a dead one, and soon accept it again.
@@ -56,6 +60,49 @@ func (c consulCluster) remove(s *consultest.Server) {
 		node, _, err := other.Catalog().Node(nodeName(s), nil)
 		return err == nil && node == nil
 	})
+}
+
+// removeDuringStarts is remove while starts with --no-wait compete for a lock that is held through the server. None may get
+// it before the holder's lease ends. They use a lock of their own, because a single waiter would keep them all out.
+func (c consulCluster) removeDuringStarts(s *consultest.Server) {
+	name, way := uuid.NewString(), c.beside(s).URL()+"/starts"
+	doomed, other := openService(s.URL()+"/starts"), openService(way)
+	defer doomed.Close()
+	defer other.Close()
+	held, err := doomed.Acquire(c.t.Context(), backendtest.Request(name, backendtest.Exclusive))
+	if err != nil {
+		c.t.Error(err)
+		c.remove(s)
+		return
+	}
+	removing, stop := context.WithCancel(c.t.Context())
+	defer func() { _ = held.Release(removing, nil) }() // only ends its watch
+	var starts sync.WaitGroup
+	defer starts.Wait()
+	defer stop()
+	repeat := func(gotLock func() bool) {
+		starts.Go(func() {
+			for removing.Err() == nil {
+				if gotLock() && boottime.Now() < held.Grant().Lease.Deadline() {
+					c.t.Errorf("a start with --no-wait got the lock of a holder on %s, whose lease had not ended", nodeName(s))
+				}
+			}
+		})
+	}
+	repeat(func() bool {
+		return exec.Command(torture.Program("dlock"), "-b", way, "run", "--no-wait", name, "true").Run() == nil
+	})
+	// The critical moment lasts for one commit, so processes alone would rarely hit it.
+	for _, mode := range append(slices.Repeat([]backend.Mode{backendtest.Exclusive}, 8), backendtest.Shared, backendtest.Slots(2)) {
+		repeat(func() bool {
+			h, err := other.Acquire(removing, backendtest.NoWait(backendtest.Request(name, mode)))
+			if err == nil {
+				_ = h.Release(removing, nil)
+			}
+			return err == nil
+		})
+	}
+	c.remove(s)
 }
 
 // restore starts a server again, and returns when it votes.
@@ -117,7 +164,7 @@ func consulClusterService(t *testing.T) (torture.Service, []torture.Fault) {
 		})
 	}
 	return s, []torture.Fault{
-		fault("remove member", time.Second, underStep, c.remove, c.restore),
+		fault("remove member", time.Second, underStep, c.removeDuringStarts, c.restore),
 		fault("kill member", 20*time.Second, anyServer, func(s *consultest.Server) { s.Kill() }, c.restore),
 		fault("stop member", 20*time.Second, anyServer, func(s *consultest.Server) { s.Stop() }, func(s *consultest.Server) { s.Cont() }),
 	}
