@@ -89,21 +89,22 @@ func ask[T any](ctx context.Context, b *Backend, late time.Duration, do request[
 }
 
 // collect returns one answer for each server. Once a majority has agreed, it waits up to late for the other servers. Once
-// no majority is possible, it waits at least lateLimit, so that the caller learns what is wrong. A server that answers "busy"
-// works. So collect does not give up on slow servers while they may complete a working majority.
+// no majority is possible, it waits at least lateLimit, so that the caller learns what is wrong.
 func collect[T any](ctx context.Context, b *Backend, late time.Duration, r round[T]) []answer[T] {
 	answers := make([]answer[T], len(b.servers))
 	for i, s := range b.servers {
 		answers[i] = answer[T]{server: s, err: &backend.ServiceError{Msg: s.Address() + " does not answer", Kind: backend.ErrNoAnswer}}
 	}
 	p := newProgress(ctx, b.servers, b.majority())
-	for yes, busy, failed := 0, 0, 0; len(p.open) > 0 && (late > 0 || yes < b.majority()); {
+	votes := tally{majority: b.majority(), veto: b.veto()}
+	for len(p.open) > 0 {
 		var timeout <-chan time.Time
-		works := yes+busy >= b.majority()
-		taken := works && busy+failed >= b.veto()
-		if yes >= b.majority() || failed >= b.veto() || taken {
+		switch {
+		case votes.hasAgreed() && late == 0:
+			return answers
+		case votes.isDecided():
 			timeout = p.waitForMinority(max(late, lateLimit))
-		} else if works {
+		case votes.majorityWorks():
 			timeout = p.waitForTiebreak()
 		}
 		select {
@@ -112,14 +113,7 @@ func collect[T any](ctx context.Context, b *Backend, late time.Duration, r round
 		case a := <-r.answers:
 			answers[a.index] = a
 			p.finish(a.server, a.err)
-			switch {
-			case a.err == nil:
-				yes++
-			case errors.Is(a.err, errBusy):
-				busy++
-			default:
-				failed++
-			}
+			votes.add(a.err)
 		case <-timeout:
 			p.report()
 			return answers
