@@ -79,15 +79,16 @@ func (b *Backend) newAcquisition(req backend.Request) (*acquisition, error) {
 // Try asks for the lock once. After the first Wait, it also joins the queue.
 func (a *acquisition) Try(ctx context.Context) (backend.Hold, error) {
 	sent := a.b.clock()
-	r, err := a.b.runReplicated(ctx, takeScript, a.keys, a.args()...)
-	if r != nil && r.status() != "held" && (a.req.NoWait || !errors.Is(err, errFailover)) {
+	raw, err := a.b.runReplicated(ctx, takeScript, a.keys, a.args()...)
+	r := decodeTake(raw)
+	if raw != nil && r.status != "held" && (a.req.NoWait || !errors.Is(err, errFailover)) {
 		err = nil // replicas only matter for a lock that was taken
 	}
 	if err != nil {
 		a.unanswered = a.unanswered || !backend.Unchanged(err)
 		return nil, err
 	}
-	switch r.status() {
+	switch r.status {
 	case "held":
 		if err := a.b.refuseReplica(ctx); err != nil {
 			a.unanswered = true
@@ -100,8 +101,8 @@ func (a *acquisition) Try(ctx context.Context) (backend.Hold, error) {
 		return nil, &backend.BusyError{}
 	case "busy":
 		a.unreached = 0
-		a.seen = r.text(5)
-		a.witness.Stored(r.ms(6))
+		a.seen = r.seen
+		a.witness.Stored(r.longestTTL)
 		return nil, a.busy(r)
 	case "unreached":
 		return nil, a.wasUnreached()
@@ -127,11 +128,10 @@ var errUnreached = fmt.Errorf("%w: a waiter cannot be woken, since PUBLISH does 
 	"the user needs an ACL rule for the channels of the namespace, such as &dlock:*, and a proxy must support pub/sub", backend.ErrDenied)
 
 // hold returns the lock that a reply grants. Its lease starts before the request was sent.
-func (a *acquisition) hold(sent boottime.Instant, r reply) *hold {
-	fence, lease := r.fence(2), backend.NewLease(sent, r.ms(3), a.req.TTL)
+func (a *acquisition) hold(sent boottime.Instant, r takeResult) *hold {
 	return &hold{
-		b: a.b, name: a.req.Name, host: a.req.Owner.Host, start: min(fence, r.fence(1)), keys: a.keys, ttl: a.req.TTL, unanswered: a.unanswered,
-		grant: backend.Grant{Token: a.req.Token, Fence: fence, Lease: lease, Last: r.lastRun(4, 5)},
+		b: a.b, name: a.req.Name, host: a.req.Owner.Host, start: min(r.fence, uint64(r.now)), keys: a.keys, ttl: a.req.TTL, unanswered: a.unanswered,
+		grant: backend.Grant{Token: a.req.Token, Fence: r.fence, Lease: backend.NewLease(sent, r.left, a.req.TTL), Last: r.last},
 	}
 }
 

@@ -36,7 +36,7 @@ func FuzzReply(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		r, err := parse(values(text))
 		if err == nil {
-			err = r.refusal()
+			err = decodeTake(r).refusal()
 		}
 		if err != nil {
 			known := errors.Is(err, backend.ErrLost) || errors.Is(err, backend.ErrInvalid) || errors.Is(err, backend.ErrUnavailable) ||
@@ -46,7 +46,7 @@ func FuzzReply(f *testing.F) {
 			}
 			return
 		}
-		s := status("j", "key", r)
+		s := status("j", "key", decodeInspect(r))
 		if len(s.Holders) != len(r.list(4)) || len(s.Waiters) != len(r.list(5)) {
 			t.Errorf("%s: %+v", text, s)
 		}

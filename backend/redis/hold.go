@@ -28,12 +28,13 @@ func (h *hold) Grant() backend.Grant { return h.grant }
 func (h *hold) Renew(ctx context.Context) (backend.Lease, error) {
 	ctx = rediscommon.ForHolder(ctx, h.grant.Token)
 	sent := h.b.clock()
-	r, err := h.b.runReplicated(ctx, renewScript, h.keys, h.grant.Token, h.name, h.ttl.Milliseconds())
+	raw, err := h.b.runReplicated(ctx, renewScript, h.keys, h.grant.Token, h.name, h.ttl.Milliseconds())
+	r := decodeRenew(raw)
 	if err == nil {
 		err = h.b.refuseReplica(ctx)
 	}
 	if err == nil {
-		err = h.refusal(r)
+		err = h.refusal(r.result)
 	}
 	if err != nil {
 		return backend.Lease{}, err
@@ -41,7 +42,7 @@ func (h *hold) Renew(ctx context.Context) (backend.Lease, error) {
 	if !h.b.justAttached.Swap(false) {
 		h.b.checkEviction.Do(h.b.warnOfEviction)
 	}
-	return backend.NewLease(sent, r.ms(3), h.ttl), nil
+	return backend.NewLease(sent, r.left, h.ttl), nil
 }
 
 // Release releases the lock.
@@ -61,18 +62,18 @@ func (h *hold) Detach(ctx context.Context, left time.Duration, ran *backend.Resu
 func (h *hold) end(ctx context.Context, s script, args ...any) error {
 	args = withBlock(h.unanswered, args...)
 	return contend.Release(ctx, func(ctx context.Context) error {
-		r, err := h.b.run(rediscommon.ForHolder(ctx, h.grant.Token), s, h.keys, args...)
+		raw, err := h.b.run(rediscommon.ForHolder(ctx, h.grant.Token), s, h.keys, args...)
 		if err != nil {
 			return err
 		}
-		return h.refusal(r)
+		return h.refusal(decodeResult(raw))
 	})
 }
 
-// refusal is reply.refusal with the server and the cause of a loss.
-func (h *hold) refusal(r reply) error {
-	if r.status() == "lost" {
-		return rediscommon.Loss(r.text(2)).On(h.b.server())
+// refusal is result.refusal with the server and the cause of a loss.
+func (h *hold) refusal(r result) error {
+	if r.status == "lost" {
+		return r.loss.On(h.b.server())
 	}
 	return r.refusal()
 }

@@ -49,10 +49,10 @@ func (b *Backend) inspect(ctx context.Context, names []string) (list []backend.S
 			if backend.Retryable(s.Err) && !strings.Contains(rediscommon.OwnWords(err), "user_script") {
 				return nil, s.Err
 			}
-		} else if r, err := parse(c.Val()); err != nil {
+		} else if raw, err := parse(c.Val()); err != nil {
 			s.Err = err
 		} else {
-			s = status(names[i], locks[i][keyLock], r)
+			s = status(names[i], locks[i][keyLock], decodeInspect(raw))
 		}
 		list = append(list, s)
 	}
@@ -64,18 +64,17 @@ func unreadable(err error) bool {
 	return errors.Is(err, backend.ErrUnavailable) && !errors.Is(err, backend.ErrDenied)
 }
 
-// status reads the reply of inspectScript.
-func status(name, key string, r reply) backend.Status {
+func status(name, key string, r inspectResult) backend.Status {
 	s := backend.Status{
-		Name: name, Fence: r.fence(2), Last: r.lastRun(3, 6), Holders: r.holders(4), Waiters: r.waiters(5), Problems: r.problems(4, key),
+		Name: name, Fence: r.fence, Last: r.last, Holders: holdersOf(r.leases, r.now), Waiters: r.waiters, Problems: problemsOf(r.leases, key),
 	}
-	if period := r.period(7); period.Text != nil {
-		s.Period = &period
+	if r.period.Text != nil {
+		s.Period = new(r.period)
 	}
 	for i := range s.Waiters {
-		s.Waiters[i].Alive = r.number(8) == 1
+		s.Waiters[i].Alive = r.waitersAlive
 	}
-	if r.number(9) > rediscommon.MaxToken {
+	if r.size > rediscommon.MaxToken {
 		s.Problems = []string{rediscommon.LargeValue(key)}
 	}
 	slices.SortStableFunc(s.Holders, func(a, b backend.Holder) int { return cmp.Compare(b.Held, a.Held) })

@@ -242,7 +242,7 @@ func (h *history) call(s script, token string, args ...any) (reply, record.Time,
 		h.fail("%v: %v", args, err)
 		return nil, 0, 0
 	}
-	micros := r.fence(1)
+	micros := uint64(decodeResult(r).now)
 	if micros == 0 { // a fast release does not ask for the time
 		micros = uint64(h.b.client().Time(h.t.Context()).Val().UnixMicro())
 	}
@@ -306,7 +306,8 @@ func (h *history) claim(queueTTL time.Duration) {
 		return
 	}
 	a.stay = queueTTL
-	r, now, micros := h.call(takeScript, token, a.args()...)
+	raw, now, micros := h.call(takeScript, token, a.args()...)
+	r := decodeTake(raw)
 	if h.over {
 		return
 	}
@@ -321,22 +322,22 @@ func (h *history) claim(queueTTL time.Duration) {
 	switch {
 	case err == nil:
 		h.stats.grants.Add(1)
-		h.expect("held", r.status())
-		h.expect(got.Fence, r.fence(2))
-		h.near(got.Expires.Sub(now), r.ms(3))
+		h.expect("held", r.status)
+		h.expect(got.Fence, r.fence)
+		h.near(got.Expires.Sub(now), r.left)
 	case errors.As(err, &busy):
-		h.expect("busy", r.status())
+		h.expect("busy", r.status)
 		if queueTTL == 0 && !queued { // dead waiters do not count
 			busy.Ahead = len(slices.DeleteFunc(slices.Clone(h.rec.Queue), func(w record.Waiter) bool { return w.Expires <= now || !h.subscribed[w.Token] }))
 		}
-		h.expect(int64(busy.Ahead), r.number(2))
+		h.expect(busy.Ahead, r.ahead)
 		if queueTTL == 0 {
-			h.expect(len(busy.Holders), len(r.list(4)))
+			h.expect(len(busy.Holders), len(r.leases))
 		}
 	case errors.Is(err, backend.ErrDenied):
-		h.expect("unreached", r.status())
+		h.expect("unreached", r.status)
 	default:
-		h.refused(err, r)
+		h.refused(err, raw)
 	}
 }
 
@@ -371,7 +372,8 @@ func (h *history) renew() {
 	if o := h.holder(token); o != nil && h.random.IntN(2) == 0 {
 		ttl = o.TTL
 	}
-	r, now, _ := h.call(renewScript, token, token, h.name, ttl.Milliseconds())
+	raw, now, _ := h.call(renewScript, token, token, h.name, ttl.Milliseconds())
+	r := decodeRenew(raw)
 	if h.over {
 		return
 	}
@@ -381,11 +383,11 @@ func (h *history) renew() {
 	}
 	got, err := h.renewModel(now, token, ttl)
 	if err != nil {
-		h.refused(err, r)
+		h.refused(err, raw)
 		return
 	}
-	h.expect(got.Fence, r.fence(2))
-	h.near(got.Expires.Sub(now), r.ms(3))
+	h.expect(got.Fence, r.fence)
+	h.near(got.Expires.Sub(now), r.left)
 }
 
 func (h *history) release() {
@@ -398,15 +400,16 @@ func (h *history) release() {
 	if o := h.holder(token); o != nil {
 		fence = o.Fence
 	}
-	r, now, micros := h.call(releaseScript, token, token, runText(fence, h.owner(token).Host, ran))
+	raw, now, micros := h.call(releaseScript, token, token, runText(fence, h.owner(token).Host, ran))
+	r := decodeResult(raw)
 	if h.over {
 		return
 	}
 	if err := h.withoutQueue(func(r *record.Record) error { return r.Release(now, token, ran) }); err != nil {
-		h.refused(err, r)
+		h.refused(err, raw)
 		return
 	}
-	h.expect("done", r.status())
+	h.expect("done", r.status)
 	h.push().Promote(&h.rec, now, micros)
 }
 
@@ -427,13 +430,14 @@ func (h *history) revoke() {
 	if immediately {
 		flag = "1"
 	}
-	r, now, micros := h.call(revokeScript, "", token[:8], flag, `""`)
+	raw, now, micros := h.call(revokeScript, "", token[:8], flag, `""`)
+	r := decodeRevoke(raw)
 	if h.over {
 		return
 	}
 	before, last := len(h.rec.Holders), h.rec.Last
 	if len(h.rec.Holders) == 1 && h.rec.Holders[0].Owner.Kind == backend.Foreign {
-		h.expect("foreign", r.status())
+		h.expect("foreign", r.status)
 		return
 	}
 	var got record.Holder
@@ -442,10 +446,10 @@ func (h *history) revoke() {
 		return err
 	})
 	if err != nil {
-		h.refused(err, r)
+		h.refused(err, raw)
 		return
 	}
-	h.expect(got.Token, r.holder(2).Token)
+	h.expect(got.Token, r.revoked.holder(r.now).Token)
 	if len(h.rec.Holders) < before {
 		if got.Offered { // nothing ran
 			h.rec.Last = last
@@ -537,7 +541,8 @@ func (h *history) compare() {
 		h.rec.Holders[i].Since = record.Time(o.Fence)
 	}
 	h.expect(strings.Join(h.told, "\n"), strings.Join(h.received(), "\n"))
-	r, now, _ := h.call(inspectScript, "")
+	raw, now, _ := h.call(inspectScript, "")
+	r := decodeInspect(raw)
 	// The model has no gaps for other programs.
 	if err := h.b.client().HDel(h.t.Context(), h.keys[keyState], "foreign").Err(); err != nil {
 		h.fail("HDEL: %v", err)
@@ -545,11 +550,11 @@ func (h *history) compare() {
 	if h.over {
 		return
 	}
-	h.expect(h.rec.Fence, r.fence(2))
-	h.expect(lastText(h.rec.Last.Status(now)), lastText(r.lastRun(3, 6)))
+	h.expect(h.rec.Fence, r.fence)
+	h.expect(lastText(h.rec.Last.Status(now)), lastText(r.last))
 	h.expect(h.modelHolders(), h.realHolders(r))
 	for _, o := range h.rec.Holders {
-		holders := r.holders(4)
+		holders := holdersOf(r.leases, r.now)
 		if i := slices.IndexFunc(holders, func(real backend.Holder) bool { return real.Token == o.Token }); i >= 0 {
 			h.near(o.Expires.Sub(now), holders[i].Left)
 		}
@@ -600,10 +605,10 @@ func (h *history) modelHolders() string {
 	return strings.Join(list, "\n")
 }
 
-func (h *history) realHolders(r reply) string {
+func (h *history) realHolders(r inspectResult) string {
 	var list []string
-	for i, o := range r.holders(4) {
-		offered := parseHolder(r.list(4).list(i).text(0)).flag == "offered"
+	for i, o := range holdersOf(r.leases, r.now) {
+		offered := r.leases[i].flag == "offered"
 		list = append(list, fmt.Sprint(o.Token, o.Mode, o.Fence, o.Owner.Kind, o.Revoked, offered))
 	}
 	slices.Sort(list)
@@ -625,7 +630,7 @@ func (h *history) compareQueue() {
 
 // refused compares what was refused.
 func (h *history) refused(err error, r reply) {
-	got := r.refusal()
+	got := decodeResult(r).refusal()
 	for _, kind := range []error{backend.ErrLost, backend.ErrRevoked, backend.ErrInvalid} {
 		if errors.Is(err, kind) {
 			if !errors.Is(got, kind) {

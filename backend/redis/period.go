@@ -16,11 +16,12 @@ func (b *Backend) LoadPeriod(ctx context.Context, name string) (backend.PeriodRe
 	if err != nil {
 		return backend.PeriodRecord{}, err
 	}
-	r, err := b.run(ctx, periodScript, k)
+	raw, err := b.run(ctx, periodScript, k)
 	if err != nil {
 		return backend.PeriodRecord{}, err
 	}
-	return r.period(2), r.refusal()
+	r := decodePeriod(raw)
+	return r.period, r.refusal()
 }
 
 // SwapPeriod stores text if the record is still old. The server then keeps the last run as long as the record.
@@ -29,17 +30,18 @@ func (b *Backend) SwapPeriod(ctx context.Context, name string, old backend.Perio
 	if err != nil {
 		return false, err
 	}
-	r, err := b.runReplicated(ctx, periodScript, k, name, old.Version, text, keep.Milliseconds())
+	raw, err := b.runReplicated(ctx, periodScript, k, name, old.Version, text, keep.Milliseconds())
 	if err != nil {
 		return false, err
 	}
-	return r.status() == "done", r.refusal()
+	r := decodeResult(raw)
+	return r.status == "done", r.refusal()
 }
 
-// period reads "VERSION TEXT".
-func (r reply) period(i int) backend.PeriodRecord {
-	version, text, _ := strings.Cut(r.text(i), " ")
-	p := backend.PeriodRecord{Version: version, Now: time.UnixMicro(r.number(1))}
+// parsePeriod reads "VERSION TEXT".
+func parsePeriod(stored string, now serverTime) backend.PeriodRecord {
+	version, text, _ := strings.Cut(stored, " ")
+	p := backend.PeriodRecord{Version: version, Now: time.UnixMicro(int64(now))}
 	if text != "" {
 		p.Text = []byte(text)
 	}

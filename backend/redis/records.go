@@ -77,9 +77,12 @@ func parseMode(text string) backend.Mode {
 	return backend.Mode{Kind: backend.Kind(kind), N: n}
 }
 
-// since returns the time from a moment in microseconds, such as a fencing token, to the reply.
-func (r reply) since(moment int64) time.Duration {
-	return max(0, backend.Millis((integer(r.text(1))-moment)/1000))
+// serverTime is the time at which a script ran, in microseconds on the clock of the server.
+type serverTime int64
+
+// since returns the time that has passed since a moment in microseconds, such as a fencing token.
+func (now serverTime) since(moment int64) time.Duration {
+	return max(0, backend.Millis((int64(now)-moment)/1000))
 }
 
 // runText returns "START RESULT HOST" with a result such as "1m30s:0", or nothing if no command ran.
@@ -90,15 +93,19 @@ func runText(start uint64, host string, ran *backend.Result) string {
 	return strconv.FormatUint(start, 10) + " " + ran.Took.String() + ":" + strconv.Itoa(ran.ExitCode) + " " + url.PathEscape(host)
 }
 
-// lastRun reads "START RESULT HOST", which the start of the last success may follow. A crash has the result
-// "crashed". The element tracked repeats the start of a tracked run.
-func (r reply) lastRun(i, tracked int) *backend.LastRun {
-	words := strings.Split(r.text(i), " ")
+// runRecord is the last run of a lock.
+type runRecord struct {
+	text    string // "START RESULT HOST", which the start of the last success may follow. A crash has the result "crashed"
+	tracked string // repeats START if the run is tracked
+}
+
+func (r runRecord) lastRun(now serverTime) *backend.LastRun {
+	words := strings.Split(r.text, " ")
 	if len(words) < 3 {
 		return nil
 	}
 	host, _ := url.PathUnescape(words[2])
-	run := &backend.LastRun{Host: host, Ago: r.since(integer(words[0])), Tracked: r.text(tracked) == words[0]}
+	run := &backend.LastRun{Host: host, Ago: now.since(integer(words[0])), Tracked: r.tracked == words[0]}
 	took, code, _ := strings.Cut(words[1], ":")
 	duration, err := time.ParseDuration(took)
 	exitCode, err2 := strconv.Atoi(code)
@@ -111,50 +118,41 @@ func (r reply) lastRun(i, tracked int) *backend.LastRun {
 	return run
 }
 
-// holder reads {record, ms left}.
-func (r reply) holder(i int) backend.Holder {
-	text, left := r.list(i).text(0), r.list(i).ms(1)
-	h := parseHolder(text)
+func (l lease) holder(now serverTime) backend.Holder {
 	shown := backend.Holder{
-		Token: h.token, Owner: h.owner, Mode: h.mode, Fence: h.fence, Held: -1, Leased: left >= 0, Left: left, Revoked: h.flag == "revoked",
-		Tail: h.owner.MinHold, TTL: h.ttl,
+		Token: l.token, Owner: l.owner, Mode: l.mode, Fence: l.fence, Held: -1, Leased: l.left >= 0, Left: l.left, Revoked: l.flag == "revoked",
+		Tail: l.owner.MinHold, TTL: l.ttl,
 	}
-	if h.fence > 0 && h.fence < r.fence(1)+uint64(time.Second.Microseconds()) { // otherwise the clock was set back
-		shown.Held = r.since(int64(h.fence))
+	if l.fence > 0 && l.fence < uint64(now)+uint64(time.Second.Microseconds()) { // otherwise the clock was set back
+		shown.Held = now.since(int64(l.fence))
 	}
 	return shown
 }
 
-func (r reply) holders(i int) (list []backend.Holder) {
-	holders := r.list(i)
-	for n := range holders {
-		list = append(list, reply{nil, r.text(1), holders[n]}.holder(2))
+func holdersOf(leases []lease, now serverTime) (list []backend.Holder) {
+	for _, l := range leases {
+		list = append(list, l.holder(now))
 	}
 	return list
 }
 
-// waiters reads records "END SINCE REQUEST".
-func (r reply) waiters(i int) (list []backend.Waiter) {
-	for n := range r.list(i) {
-		words := strings.SplitN(r.list(i).text(n), " ", 3)
-		w := backend.Waiter{Owner: backend.Owner{Kind: backend.Foreign}, Waiting: -1}
-		if len(words) == 3 {
-			request := parseRequest(words[2])
-			w = backend.Waiter{Owner: request.owner, Mode: request.mode, Waiting: r.since(1000 * integer(words[1]))}
-		}
-		list = append(list, w)
+// parseWaiter reads "END SINCE REQUEST".
+func parseWaiter(text string, now serverTime) backend.Waiter {
+	words := strings.SplitN(text, " ", 3)
+	if len(words) < 3 {
+		return backend.Waiter{Owner: backend.Owner{Kind: backend.Foreign}, Waiting: -1}
 	}
-	return list
+	request := parseRequest(words[2])
+	return backend.Waiter{Owner: request.owner, Mode: request.mode, Waiting: now.since(1000 * integer(words[1]))}
 }
 
-// problems describes holders that cannot be read, or that nothing would release.
-func (r reply) problems(i int, key string) (list []string) {
-	for n := range r.list(i) {
-		h := parseHolder(r.list(i).list(n).text(0))
-		if !h.readable {
+// problemsOf describes holders that cannot be read, or that nothing would release.
+func problemsOf(leases []lease, key string) (list []string) {
+	for _, l := range leases {
+		if !l.readable {
 			list = append(list, "the record of a holder cannot be read")
 		}
-		if h.owner.Kind == backend.Foreign && r.list(i).list(n).number(1) < 0 {
+		if l.owner.Kind == backend.Foreign && l.left < 0 {
 			list = append(list, fmt.Sprintf("the key %s has no expiry: if the program that holds it dies, the lock stays taken until somebody deletes the key", key))
 		}
 	}

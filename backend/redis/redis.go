@@ -77,22 +77,22 @@ func (b *Backend) Attach(ctx context.Context, name, token string, ttl time.Durat
 	if token == "" {
 		return nil, backend.ErrLost
 	}
-	r, err := b.run(ctx, attachScript, k, token)
+	raw, err := b.run(ctx, attachScript, k, token)
+	r := decodeAttach(raw)
 	if err == nil {
 		err = r.refusal()
 	}
 	if err != nil {
 		return nil, err
 	}
-	record := parseHolder(r.text(2))
-	if record.owner.Kind == backend.Run {
+	if r.holder.owner.Kind == backend.Run {
 		return nil, backend.ErrRunning
 	}
-	ttl = cmp.Or(ttl, record.ttl, max(r.ms(3), time.Second)) // a lost record has no TTL
+	ttl = cmp.Or(ttl, r.holder.ttl, max(r.left, time.Second)) // a lost record has no TTL
 	b.justAttached.Store(true)
 	return &hold{
-		b: b, name: name, host: record.owner.Host, start: min(record.fence, r.fence(1)), keys: k, ttl: ttl,
-		grant: backend.Grant{Token: token, Fence: record.fence},
+		b: b, name: name, host: r.holder.owner.Host, start: min(r.holder.fence, uint64(r.now)), keys: k, ttl: ttl,
+		grant: backend.Grant{Token: token, Fence: r.holder.fence},
 
 		unanswered: true, // only the process that took the lock could rule it out
 	}, nil
@@ -107,9 +107,10 @@ func (b *Backend) Revoke(ctx context.Context, name, prefix string, immediately b
 	if prefix == "" {
 		return backend.Holder{}, fmt.Errorf("%w: the token is empty", backend.ErrInvalid)
 	}
-	revoker, _ := json.Marshal(backend.Revoker(ctx))                    // cannot fail
-	r, err := b.run(ctx, revokeScript, k, prefix, immediately, revoker) // go-redis sends a bool as 1 or 0
-	if err == nil && r.status() == "foreign" {
+	revoker, _ := json.Marshal(backend.Revoker(ctx))                      // cannot fail
+	raw, err := b.run(ctx, revokeScript, k, prefix, immediately, revoker) // go-redis sends a bool as 1 or 0
+	r := decodeRevoke(raw)
+	if err == nil && r.status == "foreign" {
 		err = fmt.Errorf("%w: another program holds this lock, and dlock does not release it; the key is %s", backend.ErrUnsupported, k[keyLock])
 	} else if err == nil {
 		err = r.refusal()
@@ -117,7 +118,7 @@ func (b *Backend) Revoke(ctx context.Context, name, prefix string, immediately b
 	if err != nil {
 		return backend.Holder{}, err
 	}
-	return r.holder(2), nil
+	return r.revoked.holder(r.now), nil
 }
 
 var (
@@ -149,8 +150,8 @@ func (b *Backend) Forget(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	r, err := b.run(ctx, forgetScript, k, name)
-	if err == nil && r.status() == "busy" {
+	raw, err := b.run(ctx, forgetScript, k, name)
+	if err == nil && decodeResult(raw).status == "busy" {
 		err = fmt.Errorf("%w: the lock is held or waited for", backend.ErrInvalid)
 	}
 	return err

@@ -12,7 +12,7 @@ import (
 // reply is what a script returned: a status, the time of the server in microseconds, and what belongs to
 // the status. Other programs may have written anything into the keys, so an element that is missing or has
 // another type reads as its zero value. The short scripts return one string with a line for each element, since a list
-// costs the server and the client 7 µs more.
+// costs the server and the client 7 µs more. Only the decoders in results.go know the positions.
 type reply []any
 
 func parse(v any) (reply, error) {
@@ -26,8 +26,6 @@ func parse(v any) (reply, error) {
 	}
 	return nil, fmt.Errorf("%w: unexpected reply of a script", backend.ErrUnavailable)
 }
-
-func (r reply) status() string { return r.text(0) }
 
 func (r reply) text(i int) string {
 	if len(r) != 1 {
@@ -56,24 +54,3 @@ func (r reply) fence(i int) uint64 {
 }
 
 func (r reply) ms(i int) time.Duration { return backend.Millis(r.number(i)) }
-
-// refusal returns the error for the status, or nil if the script did its work.
-func (r reply) refusal() error {
-	switch r.status() {
-	case "held", "done", "state", "busy":
-		return nil
-	case "lost":
-		return backend.ErrLost
-	case "revoked":
-		return backend.RevokedBy(parseHolder(r.text(2)).revoker)
-	case "withdrawn":
-		return fmt.Errorf("%w: the token was withdrawn", backend.ErrLost)
-	case "several":
-		return fmt.Errorf("%w: the tokens of several holders start with this", backend.ErrInvalid)
-	case "slots":
-		return backend.OtherSlots(parseMode(r.text(3)).N, parseMode(r.text(2)).N)
-	case "mode":
-		return fmt.Errorf("%w: the token holds the lock as %q", backend.ErrInvalid, parseMode(r.text(2)).String())
-	}
-	return fmt.Errorf("%w: a script answered %q", backend.ErrUnavailable, r.status())
-}

@@ -73,11 +73,11 @@ func (a *acquisition) wasUnreached() error {
 }
 
 // busy reads a reply that others hold the lock.
-func (a *acquisition) busy(r reply) *backend.BusyError {
-	busy := &backend.BusyError{Ahead: int(r.number(2)), Holders: r.holders(4)}
+func (a *acquisition) busy(r takeResult) *backend.BusyError {
+	busy := &backend.BusyError{Ahead: r.ahead, Holders: holdersOf(r.leases, r.now)}
 	a.askAfter = a.heartbeat()
 	if busy.Ahead == 0 {
-		a.askAfter = min(a.askAfter, r.ms(3)+clockMargin)
+		a.askAfter = min(a.askAfter, r.askAfter+clockMargin)
 	}
 	return busy
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/internal/rediscommon"
+	"github.com/dlock/dlock/backend/redis"
 )
 
 // takeLimit is how long a release waits until a server has answered the request that takes the lock. If the release
@@ -76,6 +77,11 @@ type vote struct {
 	drawn   uint64 // the least fencing token for a shared or slots holder
 }
 
+// parseVote reads the reply of lua/take.lua.
+func parseVote(r redis.Reply) vote {
+	return vote{state: parseState(r.List(1)), witness: r.Text(2), slot: int(r.Number(3)), drawn: uint64(max(r.Number(4), 0))}
+}
+
 // take completes t from the claim, and sends it. Like the other requests, it works on a copy of the client, since it may
 // end after the next attempt has begun.
 func (c client) take(ctx context.Context, s *server, t take) (vote, error) {
@@ -85,7 +91,7 @@ func (c client) take(ctx context.Context, s *server, t take) (vote, error) {
 	if err == nil {
 		err = s.RefuseReplica(ctx)
 	}
-	return vote{parseState(r.List(1)), r.Text(2), int(r.Number(3)), uint64(max(r.Number(4), 0))}, err
+	return parseVote(r), err
 }
 
 // change returns a request for an operation of this token that follows its take.
@@ -109,7 +115,8 @@ func (c client) renew(ctx context.Context, s *server) (time.Duration, error) {
 	if err == nil || errors.Is(err, backend.ErrLost) {
 		err = cmp.Or(s.RefuseReplica(ctx), err)
 	}
-	return backend.Millis(reply.Number(1)), err
+	left := backend.Millis(reply.Number(1))
+	return left, err
 }
 
 // release releases what this attempt and earlier ones took. For ending, see remember_end in lua/lock.lua.

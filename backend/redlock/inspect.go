@@ -25,7 +25,7 @@ func (s *server) view(ctx context.Context, keys []string) (state, error) {
 	if err == nil {
 		err = s.refusal(keys[keyLock], list.List(0))
 	}
-	return parseState(list.List(0).List(1)), err
+	return decodeLock(list.List(0)).state, err
 }
 
 // Inspect returns the state of locks as a majority of the servers knows it. Without names, it returns
@@ -110,9 +110,10 @@ func (b *Backend) status(name, key string, views []answer[redis.Reply]) backend.
 	var states []state
 	var periods []period
 	for _, r := range replies {
-		one := parseState(r.List(1))
-		states, periods = append(states, one), append(periods, parsePeriod(r.List(2)))
-		if one.size > rediscommon.MaxToken {
+		one := decodeLock(r)
+		states = append(states, one.state)
+		periods = append(periods, one.period)
+		if one.state.size > rediscommon.MaxToken {
 			s.Problems = []string{rediscommon.LargeValue(key)}
 		}
 	}

@@ -21,8 +21,9 @@ type period struct {
 	micros           int64 // time of the server
 }
 
+// parsePeriod reads the result of the function view_period in lua/period.lua.
 func parsePeriod(r redis.Reply) period {
-	return period{r.Number(0), r.Number(1), r.Text(2), r.Text(3), r.Number(4)}
+	return period{promised: r.Number(0), ballot: r.Number(1), id: r.Text(2), text: r.Text(3), micros: r.Number(4)}
 }
 
 // latestPeriod returns the value with the highest ballot, and the median of the servers' clocks.

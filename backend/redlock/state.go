@@ -4,11 +4,9 @@ import (
 	"cmp"
 	"encoding/json"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/record"
 	"github.com/dlock/dlock/backend/redis"
 	"github.com/dlock/dlock/internal/stored"
 )
@@ -75,18 +73,17 @@ type state struct {
 	size    int64  // of the value in the lock's key
 }
 
-// parseState reads the result of the function view in lua/state.lua.
+// parseState interprets the result of the function view in lua/state.lua.
 func parseState(r redis.Reply) state {
-	s := state{fence: parseFence(r.Text(3)), micros: uint64(max(r.Number(6), 0)), runs: parseGroupRuns(r.List(7)), size: r.Number(8)}
+	v := decodeState(r)
+	s := state{fence: v.fence, micros: v.micros, runs: v.runs, size: v.size}
 	var h history
-	if unknown, err := stored.Unmarshal([]byte(r.Text(4)), &h); err == nil {
+	if unknown, err := stored.Unmarshal([]byte(v.history), &h); err == nil {
 		h.unknown = unknown
-		s.history = h.after(max(micros(r.Number(5)), 0))
+		s.history = h.after(v.historyAge)
 	}
-	mode := backend.Mode{Kind: cmp.Or(backend.Kind(r.Text(1)), backend.Exclusive)}
-	mode.N, _ = strconv.Atoi(r.Text(2))
-	for i := range r.List(0) {
-		l := parseLease(r.List(0).List(i), mode)
+	for _, one := range v.leases {
+		l := newLease(one, v.mode)
 		if l.Token != "" && l.Token == s.history.Token {
 			l.fence = s.history.Fence
 		}
@@ -95,30 +92,18 @@ func parseState(r redis.Reply) state {
 	return s
 }
 
-func parseLease(r redis.Reply, mode backend.Mode) lease {
-	l := lease{value: r.Text(0), left: backend.Millis(r.Number(1)), held: -1, quiet: true}
+// newLease only trusts the details of a holder if the stored claim has its token.
+func newLease(v leaseView, mode backend.Mode) lease {
+	l := lease{value: v.value, left: v.left, held: -1, quiet: true}
 	l.Owner.Kind = backend.Foreign
-	if c, err := parseClaim(r.Text(2)); err == nil && c.Token == l.value {
-		l.claim, l.held, l.revoked, l.fence, l.quiet = c, micros(r.Number(3)), r.Number(4) == 1, parseFence(r.Text(5)), r.Number(8) == 1
+	if c, err := parseClaim(v.claim); err == nil && c.Token == v.value {
+		l = lease{claim: c, value: v.value, left: v.left, held: v.held, fence: v.fence, revoked: v.revoked, quiet: v.quiet}
 	}
-	if r.Number(7) == 1 {
+	if v.minHold {
 		l.Owner.Kind, l.Owner.MinHold = backend.Detached, true
 	}
-	l.mode, l.slot = mode, int(r.Number(6))
+	l.mode, l.slot = mode, v.slot
 	return l
-}
-
-func parseFence(text string) uint64 {
-	n, _ := strconv.ParseUint(text, 10, 64)
-	return n
-}
-
-// micros converts a time in microseconds, which is negative if it is unknown.
-func micros(n int64) time.Duration {
-	if n < 0 {
-		return -1
-	}
-	return record.Time(n).Sub(0)
 }
 
 // longestTTL returns how long the holders may run if this server loses their leases.

@@ -15,6 +15,7 @@ import (
 	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/backend/internal/rediscommon"
 	"github.com/dlock/dlock/backend/record"
+	"github.com/dlock/dlock/backend/redis"
 	"github.com/dlock/dlock/internal/boottime"
 )
 
@@ -51,25 +52,41 @@ type acquisition struct {
 	witness witness
 }
 
+// takeResult has the replies to the commands of take.
+type takeResult struct {
+	wasFree bool
+	view    redis.Reply // of the lock afterward
+	witness string      // the reply to the last of its commands, if there were any
+}
+
+// take sets the lock's key unless it exists, reads the lock, and runs the commands of a witness, all in one round trip.
+func (b *Backend) take(ctx context.Context, k keys, token string, ttl time.Duration, witness [][]any) (takeResult, error) {
+	set := []any{"SET", k.lock, token, "NX", "PX", ttl.Milliseconds()}
+	r, err := b.do(ctx, slices.Concat([][]any{set}, view(k), witness)...)
+	if err != nil {
+		return takeResult{}, err
+	}
+	return takeResult{wasFree: r[0] != nil, view: r[1:], witness: r.Text(len(r) - 1)}, nil
+}
+
 // Try takes the lock if it is free.
 func (c *acquisition) Try(ctx context.Context) (backend.Hold, error) {
 	if err := c.b.check(ctx, c.keys); err != nil {
 		return nil, err
 	}
 	sent := c.b.clock()
-	set := []any{"SET", c.keys.lock, c.req.Token, "NX", "PX", c.req.TTL.Milliseconds()}
-	replies, err := c.b.do(ctx, slices.Concat([][]any{set}, view(c.keys), c.witness.commands())...)
+	r, err := c.b.take(ctx, c.keys, c.req.Token, c.req.TTL, c.witness.commands())
 	if err != nil {
 		c.taken = true
 		return nil, err
 	}
-	c.taken = c.taken || replies[0] != nil
-	s, err := parse(c.keys, replies[1:])
+	c.taken = c.taken || r.wasFree
+	s, err := parse(c.keys, r.view)
 	if err != nil {
 		return nil, err
 	}
 	c.fence = max(c.fence, s.record.Fence)
-	if c.witness.vanished(replies[len(replies)-1]) {
+	if c.witness.vanished(r.witness) {
 		return nil, cmp.Or(c.cover(ctx, s), error(&backend.BusyError{}))
 	}
 	if s.value != c.req.Token {
@@ -90,7 +107,7 @@ func (c *acquisition) Try(ctx context.Context) (backend.Hold, error) {
 		return nil, err
 	}
 	h.grant.Lease = backend.NewLease(sent, c.req.TTL, c.req.TTL)
-	if replies[0] == nil { // an earlier try took the lock, so the lease is older
+	if !r.wasFree { // an earlier try took the lock, so the lease is older
 		if h.grant.Lease, err = h.Renew(ctx); err != nil {
 			return nil, err
 		}

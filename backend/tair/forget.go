@@ -25,14 +25,14 @@ func (b *Backend) Forget(ctx context.Context, name string) error {
 	}
 	token := uuid.NewString()
 	defer func() { _ = b.replace(ctx, k, token, 0) }() // otherwise it expires
-	replies, err := b.do(ctx, append([][]any{{"SET", k.lock, token, "NX", "PX", forgetLimit.Milliseconds()}}, view(k)...)...)
+	r, err := b.take(ctx, k, token, forgetLimit, nil)
 	if err != nil {
 		return err
 	}
-	if replies[0] == nil {
+	if !r.wasFree {
 		return fmt.Errorf("%w: the lock is held", backend.ErrInvalid)
 	}
-	s, err := parse(k, replies[1:])
+	s, err := parse(k, r.view)
 	if err != nil {
 		return err
 	}

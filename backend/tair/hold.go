@@ -12,7 +12,6 @@ import (
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/backend/internal/rediscommon"
-	"github.com/dlock/dlock/backend/redis"
 	"github.com/dlock/dlock/internal/limited"
 )
 
@@ -60,22 +59,35 @@ func (h *hold) Renew(ctx context.Context) (backend.Lease, error) {
 // extend lets the lock expire after ttl. CAS cannot compare expiry times, so it undoes a longer renewal that another
 // process has made since the lock was read. The commands around it show that, and extend then restores the longer lease.
 func (h *hold) extend(ctx context.Context, ttl time.Duration) error {
-	for k, token := h.keys, h.grant.Token; ; {
-		replies, err := h.b.do(ctx, []any{"PTTL", k.lock}, []any{"CAS", k.lock, token, token, "PX", rediscommon.Millis(ttl)},
-			[]any{"GETRANGE", k.record, 0, limited.Record})
+	for {
+		r, err := h.setExpiry(ctx, ttl)
 		if err != nil {
 			return err
 		}
-		if replies[1] != done {
+		if !r.held {
 			return backend.ErrLost
 		}
-		r := redis.Reply(replies)
-		longest := min(max(backend.Millis(r.Number(0)), recordedTTL(r.Text(2), token)), backend.MaxTTL)
+		longest := min(max(r.leftBefore, recordedTTL(r.record, h.grant.Token)), backend.MaxTTL)
 		if longest <= ttl+sameLease {
 			return nil
 		}
 		ttl = longest
 	}
+}
+
+// expiryResult has the replies to the commands of setExpiry.
+type expiryResult struct {
+	leftBefore time.Duration
+	held       bool
+	record     string // as stored
+}
+
+func (h *hold) setExpiry(ctx context.Context, ttl time.Duration) (expiryResult, error) {
+	r, err := h.b.do(ctx,
+		[]any{"PTTL", h.keys.lock},
+		[]any{"CAS", h.keys.lock, h.grant.Token, h.grant.Token, "PX", rediscommon.Millis(ttl)},
+		[]any{"GETRANGE", h.keys.record, 0, limited.Record})
+	return expiryResult{leftBefore: backend.Millis(r.Number(0)), held: r.Number(1) == done, record: r.Text(2)}, err
 }
 
 // sameLease is the largest difference between two leases that may come from rounding.

@@ -26,8 +26,9 @@ func (b *Backend) inspect(ctx context.Context, names []string) (list []backend.S
 	replies, err := b.do(ctx, commands...)
 	switch {
 	case err == nil:
+		perLock := len(commands) / len(locks)
 		for i, k := range locks {
-			list = append(list, statusOf(k, replies[i*len(commands)/len(locks):]))
+			list = append(list, statusOf(k, replies[i*perLock:]))
 		}
 		return list, nil
 	case backend.Retryable(err) || !errors.Is(err, backend.ErrUnavailable):

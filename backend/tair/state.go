@@ -41,17 +41,29 @@ func (b *Backend) load(ctx context.Context, k keys) (*state, error) {
 // view returns the commands whose replies parse reads. They read one byte more than each limit.
 func view(k keys) [][]any {
 	return [][]any{
-		{"GETRANGE", k.lock, 0, rediscommon.MaxToken}, {"PTTL", k.lock}, {"GETRANGE", k.record, 0, limited.Record}, {"TIME"},
-		{"HGET", k.meta, "f"}, {"GETRANGE", k.period, 0, rediscommon.MaxToken}, {"PTTL", k.period},
+		{"GETRANGE", k.lock, 0, rediscommon.MaxToken},
+		{"PTTL", k.lock},
+		{"GETRANGE", k.record, 0, limited.Record},
+		{"TIME"},
+		{"HGET", k.meta, "f"},
+		{"GETRANGE", k.period, 0, rediscommon.MaxToken},
+		{"PTTL", k.period},
 	}
 }
 
 // parse reads a state. Other programs may have written anything into the keys.
 func parse(k keys, r redis.Reply) (*state, error) {
+	counter, _ := strconv.ParseUint(r.Text(4), 10, 63)
 	s := &state{
-		value: r.Text(0), token: tokenIn(r.Text(0)), left: backend.Millis(r.Number(1)), stored: r.Text(2), now: timeOf(r.List(3)),
-		period: r.Text(5), periodLeft: backend.Millis(r.Number(6)),
+		value:      r.Text(0),
+		left:       backend.Millis(r.Number(1)),
+		stored:     r.Text(2),
+		now:        timeOf(r.List(3)),
+		counter:    counter,
+		period:     r.Text(5),
+		periodLeft: backend.Millis(r.Number(6)),
 	}
+	s.token = tokenIn(s.value)
 	if len(s.stored) > limited.Record {
 		msg := fmt.Sprintf("the key %s is %v", k.record, limited.TooLarge(limited.Record))
 		return nil, &backend.ServiceError{Msg: msg, Kind: backend.ErrUnavailable, Final: true}
@@ -62,7 +74,6 @@ func parse(k keys, r redis.Reply) (*state, error) {
 		msg := fmt.Sprintf("the key %s does not belong to dlock", k.record)
 		return nil, &backend.ServiceError{Msg: msg, Kind: backend.ErrUnavailable, Err: err, Final: true}
 	}
-	s.counter, _ = strconv.ParseUint(r.Text(4), 10, 63)
 	s.record.RaiseFence(s.counter)
 	return s, nil
 }

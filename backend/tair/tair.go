@@ -114,7 +114,7 @@ func (b *Backend) keys(name string) (keys, error) {
 }
 
 // do sends commands together, and returns their replies.
-func (b *Backend) do(ctx context.Context, commands ...[]any) ([]any, error) {
+func (b *Backend) do(ctx context.Context, commands ...[]any) (redis.Reply, error) {
 	replies, err := b.node.Do(ctx, commands...)
 	if errors.Is(err, backend.ErrUnsupported) {
 		return nil, fmt.Errorf("%w: %s has no CAS and CAD commands, so it is not a Tair server: use redis:// in its URL",

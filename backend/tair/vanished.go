@@ -8,7 +8,6 @@ import (
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/internal/rediscommon"
 	"github.com/dlock/dlock/backend/record"
-	"github.com/dlock/dlock/backend/redis"
 )
 
 // witness tells a lock that the server has lost from one that was released.
@@ -28,7 +27,7 @@ func (w *witness) commands() [][]any {
 }
 
 // vanished reads the last reply to commands, and reports whether the waiter must honour a lost lease.
-func (w *witness) vanished(reply any) bool {
+func (w *witness) vanished(reply string) bool {
 	if w.number == 0 {
 		return false
 	}
@@ -54,7 +53,9 @@ func (c *acquisition) observe(ctx context.Context, s *state) error {
 	first := int(s.now) // differs from the numbers that a restore may bring back
 	replies, err := c.b.do(ctx, []any{"SET", w.key, first, "PX", rediscommon.WitnessTTL.Milliseconds()}, []any{"PTTL", c.keys.record})
 	const noKey = -2
-	if w.number = first; s.stored != "" && redis.Reply(replies).Number(1) == noKey {
+	recordIsGone := replies.Number(1) == noKey
+	w.number = first
+	if s.stored != "" && recordIsGone {
 		w.number++ // the data were lost just before, so the next try must not find its number
 	}
 	return err
