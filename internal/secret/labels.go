@@ -9,6 +9,7 @@ import (
 
 // label is text that announces a secret.
 type label struct {
+	example string         // a line in which it finds the secret hunter2
 	pattern *regexp.Regexp // the value starts where its last group does, or else after the match
 	value   measure
 }
@@ -28,18 +29,30 @@ var labels = sync.OnceValue(func() []label {
 		quoted = `(b?` + quote + `)`
 	)
 	return []label{
-		{regexp.MustCompile(`^\s*(?:export )?\w*` + looseName + `=`), wholeValue},
-		{regexp.MustCompile(looseName + `(?:` + quote + `)?\]?\s*:?=>?\s*`), anyValue},
-		{regexp.MustCompile(looseName + `(?:` + quote + `)?\s*:\s*\[?` + quoted), anyValue},
-		{regexp.MustCompile(`<[\w:-]*` + looseName + `>([^\s<]).*</`), wholeValue},
-		{regexp.MustCompile(`(?i:authorization|(?:^|[<>] |["'])(?:set-)?cookie)(?:` + quote + `)?:\s*`), untilCause},
-		{regexp.MustCompile(`(?i)(?:` + phrase + `|identified (?:with \S+ )?(?:by|as))[ (]+` + quoted), anyValue},
-		{regexp.MustCompile(`[{\[ ]\w*` + name + `:([^\s:])`), structValue},
-		{regexp.MustCompile(field + phrase + `["']?: +`), unlessComplaint},
-		{regexp.MustCompile(looseName + `["']?: +`), lastWord},
-		{regexp.MustCompile(name + `(?:["']?: *| +["']?)`), randomWord},
-		{regexp.MustCompile(`(?i)\bbearer +`), unlessPlainWord},
-		{regexp.MustCompile(`:(\S+)@tcp\(`), untilHost},
+		{`export DB_PASS=hunter2`,
+			regexp.MustCompile(`^\s*(?:export )?\w*` + looseName + `=`), wholeValue},
+		{`user=ann password=hunter2 host=db`,
+			regexp.MustCompile(looseName + `(?:` + quote + `)?\]?\s*:?=>?\s*`), anyValue},
+		{`{"token": "hunter2"}`,
+			regexp.MustCompile(looseName + `(?:` + quote + `)?\s*:\s*\[?` + quoted), anyValue},
+		{`<password>hunter2</password>`,
+			regexp.MustCompile(`<[\w:-]*` + looseName + `>([^\s<]).*</`), wholeValue},
+		{`Authorization: hunter2`,
+			regexp.MustCompile(`(?i:authorization|(?:^|[<>] |["'])(?:set-)?cookie)(?:` + quote + `)?:\s*`), untilCause},
+		{`CREATE USER ann IDENTIFIED BY 'hunter2'`,
+			regexp.MustCompile(`(?i)(?:` + phrase + `|identified (?:with \S+ )?(?:by|as))[ (]+` + quoted), anyValue},
+		{`{User:ann Password:hunter2}`,
+			regexp.MustCompile(`[{\[ ]\w*` + name + `:([^\s:])`), structValue},
+		{`db.password: hunter2`,
+			regexp.MustCompile(field + phrase + `["']?: +`), unlessComplaint},
+		{`using secret: hunter2`,
+			regexp.MustCompile(looseName + `["']?: +`), lastWord},
+		{`token hunter2 has expired`,
+			regexp.MustCompile(name + `(?:["']?: *| +["']?)`), randomWord},
+		{`sent Bearer hunter2`,
+			regexp.MustCompile(`(?i)\bbearer +`), unlessPlainWord},
+		{`ann:hunter2@tcp(db)/shop`,
+			regexp.MustCompile(`:(\S+)@tcp\(`), untilHost},
 	}
 })
 
@@ -47,13 +60,20 @@ var labels = sync.OnceValue(func() []label {
 var options = sync.OnceValue(func() []label {
 	longWord := anyOf(func(w word) bool { return !w.short })
 	return []label{
-		{regexp.MustCompile(`(?i)--(?:[\w-]*` + longWord + `|pass) +`), untilCause},
-		{regexp.MustCompile(`(?i)[\s"'](?:-u|--user)[ =]?(\S+:\S)`), untilCause},
-		{regexp.MustCompile(`(?i)[\s"'](?:-H|--header) ?\S*(?:` + longWord + `|key): *`), untilCause},
-		{regexp.MustCompile(`\s["']?-p(\S)`), after(`(?i)mysql|mariadb`)},
-		{regexp.MustCompile(`[\s']-p(\S{4})`), after(`args: \[|^\s+'-p$`)},
-		{regexp.MustCompile(` -p *`), after(`\b(sshpass|mongo\w*|login)\b["']? `)},
-		{regexp.MustCompile(`\s-a +`), after(`(redis|valkey)-cli`)},
+		{`backup --password hunter2`,
+			regexp.MustCompile(`(?i)--(?:[\w-]*` + longWord + `|pass) +`), untilCause},
+		{`curl -u ann:hunter2`,
+			regexp.MustCompile(`(?i)[\s"'](?:-u|--user)[ =]?(\S+:\S)`), untilCause},
+		{`curl -H 'X-Key: hunter2'`,
+			regexp.MustCompile(`(?i)[\s"'](?:-H|--header) ?\S*(?:` + longWord + `|key): *`), untilCause},
+		{`mysqldump -phunter2`,
+			regexp.MustCompile(`\s["']?-p(\S)`), after(`(?i)mysql|mariadb`)},
+		{`args: ['-phunter2']`,
+			regexp.MustCompile(`[\s']-p(\S{4})`), after(`args: \[|^\s+'-p$`)},
+		{`sshpass -p hunter2`,
+			regexp.MustCompile(` -p *`), after(`\b(sshpass|mongo\w*|login)\b["']? `)},
+		{`redis-cli -a hunter2`,
+			regexp.MustCompile(`\s-a +`), after(`(redis|valkey)-cli`)},
 	}
 })
 

@@ -3,6 +3,7 @@ package secret
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"unicode/utf8"
@@ -181,4 +182,14 @@ func FuzzHide(f *testing.F) {
 			t.Errorf("%q becomes %s", url, got)
 		}
 	})
+}
+
+func TestEachLabelHidesItsExample(t *testing.T) {
+	const secret = "hunter2"
+	for _, l := range slices.Concat(labels(), options()) {
+		left := without(l.example, valuesIn(l.example, []label{l}))
+		if !strings.Contains(l.example, secret) || strings.Contains(left, secret) {
+			t.Errorf("%q becomes %q", l.example, left)
+		}
+	}
 }
