@@ -26,7 +26,7 @@ require (
 	github.com/lib/pq v1.12.3
 	github.com/mattn/go-isatty v0.0.24
 	// backend/redis/sockets.go relies on go-redis calling SyscallConn before it reuses an idle connection,
-	// and exchange.go on it asking a context for its deadline before each read.
+	// exchange.go on it asking a context for its deadline before each read, and breaker.go on how it probes a server.
 	// After an update, run the tests of backend/internal/rediscommon.
 	github.com/redis/go-redis/v9 v9.24.1
 	github.com/rogpeppe/go-internal v1.16.0

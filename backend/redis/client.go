@@ -17,7 +17,8 @@ import (
 const (
 	bufferSize = 4096 // bytes; a process has few connections, and small replies
 
-	// poolSize is never reached, so that the client library lets no request wait. See turns and maxUnanswered for the limits.
+	// poolSize is never reached, so that the client library lets no request wait. See turns and maxUnanswered for the limits,
+	// and withoutBreaker for what else the library does with this number.
 	poolSize = 256
 )
 
@@ -113,7 +114,7 @@ func (c *connection) close() error {
 
 // newClient returns a client for one server. The library's timeout is only for callers without one.
 func (d *dialer) newClient(o *redis.Options) *redis.Client {
-	o.Dialer = d.dial
+	o.Dialer = withoutBreaker(d.dial)
 	o.Protocol, o.DisableIdentity, o.MaintNotificationsConfig = 3, true, noNotifications()
 	o.MaxRetries, o.DialerRetries = -1, 1
 	o.DialTimeout, o.ContextTimeoutEnabled = -1, true
