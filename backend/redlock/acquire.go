@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/dlock/dlock/backend"
@@ -36,6 +37,10 @@ type acquisition struct {
 	witnesses []witness // one for each server
 	impatient bool      // the request ends with its first failure
 	waiter
+
+	// unrefused counts for each server the takes that it has granted, or may still grant. Unlike uncertain, it includes the
+	// answers that arrive after their attempt has ended.
+	unrefused []atomic.Int64
 }
 
 // witness tells a server that has lost the lock from one on which it was released.
@@ -59,7 +64,7 @@ func (b *Backend) acquire(ctx context.Context, req backend.Request) (backend.Hol
 	}
 	return contend.Acquire(ctx, req, &acquisition{
 		client: c, waits: !req.NoWait, impatient: req.NoWait && req.Outage == 0,
-		witnesses: make([]witness, len(b.servers)), waiter: waiter{life: ctx},
+		witnesses: make([]witness, len(b.servers)), unrefused: make([]atomic.Int64, len(b.servers)), waiter: waiter{life: ctx},
 	})
 }
 
@@ -124,14 +129,19 @@ func (c *acquisition) tryOnce(ctx context.Context) (backend.Hold, error) {
 func (c *acquisition) takeEverywhere(ctx context.Context, attempt int64) round[vote] {
 	var takes []take
 	c.taken = nil
-	for _, w := range c.witnesses {
+	for i, w := range c.witnesses {
+		c.unrefused[i].Add(1)
 		takes = append(takes, take{Attempt: attempt, Fence: c.fence, Waits: c.waits, Witness: w.attempt, LostLease: w.Lease().Milliseconds()})
 		c.taken = append(c.taken, make(chan struct{}))
 	}
 	sender := c.client
 	return send(c.b, c.b.servers, timeoutOf(ctx), func(ctx context.Context, s *server) (vote, error) {
 		defer close(sender.taken[s.index])
-		return sender.take(ctx, s, takes[s.index])
+		v, err := sender.take(ctx, s, takes[s.index])
+		if !mayHold(err) {
+			c.unrefused[s.index].Add(-1)
+		}
+		return v, err
 	})
 }
 
@@ -266,12 +276,15 @@ func (c *acquisition) Withdraw(ctx context.Context) {
 		return
 	}
 	release := c.release(finished, c.fence, c.undo)
-	r := send(c.b, c.uncertain, c.claim.TTL, repeated(contend.Undo, func(try context.Context, s *server) (struct{}, error) {
-		if _, err := release(try, s); ctx.Err() == nil {
-			return struct{}{}, err
+	r := sendRelease(c.b, c.uncertain, c.claim.TTL, contend.Undo, func(try context.Context, s *server) (struct{}, error) {
+		_, err := release(try, s)
+		hasReturned := ctx.Err() != nil
+		hasRefusedAll := backend.Unchanged(err) && c.unrefused[s.index].Load() == 0
+		if hasReturned || hasRefusedAll {
+			return struct{}{}, nil
 		}
-		return struct{}{}, nil // Withdraw has returned
-	}))
+		return struct{}{}, err
+	})
 	p := newProgress(ctx, c.uncertain, max(1, len(c.uncertain)-c.b.veto()+1))
 	var timeout <-chan time.Time
 	for len(p.open) > 0 {

@@ -60,18 +60,24 @@ func send[T any](b *Backend, servers []*server, timeout time.Duration, do reques
 	return r
 }
 
-// repeated returns a request that loop repeats on each server by itself. A server that answers with errors makes no progress.
-func repeated(loop func(context.Context, func(context.Context) error) error, do request[struct{}]) request[struct{}] {
-	return func(ctx context.Context, s *server) (struct{}, error) {
+// retryLoop is contend.Release or contend.Undo.
+type retryLoop func(context.Context, func(context.Context) error) error
+
+// sendRelease is send for a request that ends a lease. loop repeats it on each server until that server has failed for a whole
+// TTL, whether with silence or with errors, since the lease has then ended by itself.
+func sendRelease(b *Backend, servers []*server, ttl time.Duration, loop retryLoop, do request[struct{}]) round[struct{}] {
+	return send(b, servers, ttl, func(ctx context.Context, s *server) (struct{}, error) {
+		ctx, cancel := retry.WithBudget(ctx, ttl)
+		defer cancel()
 		var last error
 		return struct{}{}, loop(ctx, func(ctx context.Context) error {
 			if last != nil && !errors.Is(last, backend.ErrNoAnswer) {
-				ctx = rediscommon.Listen(ctx, func() {})
+				ctx = rediscommon.Listen(ctx, func() {}) // further errors are no progress for the caller either
 			}
 			_, last = do(ctx, s)
 			return last
 		})
-	}
+	})
 }
 
 // timeoutOf returns the timeout for the requests of an operation, so that no server is given up while the operation waits for it.

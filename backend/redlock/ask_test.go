@@ -18,6 +18,28 @@ import (
 // lastHost gives each server a new address, about which package retry has learned nothing.
 var lastHost atomic.Int32
 
+// withoutServers returns a Backend for three servers that the test only imitates.
+func withoutServers(t *testing.T) *Backend {
+	var opts Options
+	for range 3 {
+		opts.Servers = append(opts.Servers, redis.Options{Addrs: []string{"unused:" + strconv.Itoa(int(lastHost.Add(1)))}})
+	}
+	b := New(opts)
+	t.Cleanup(func() { b.Close() })
+	return b
+}
+
+// answerAfter imitates one round trip.
+func answerAfter(ctx context.Context, s *server, delay time.Duration) error {
+	r := retry.Sent(ctx, s.addr)
+	if err := retry.Sleep(ctx, delay); err != nil {
+		return backend.ErrNoAnswer
+	}
+	r.Answered()
+	rediscommon.Heard(ctx)
+	return nil
+}
+
 func TestAskFollowsTheMajority(t *testing.T) {
 	const timeout, roundTrips, slow, silent = 1500 * time.Millisecond, 2, time.Second, time.Hour
 	for name, tt := range map[string]struct {
@@ -33,23 +55,15 @@ func TestAskFollowsTheMajority(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				var opts Options
-				for range tt.delays {
-					opts.Servers = append(opts.Servers, redis.Options{Addrs: []string{"unused:" + strconv.Itoa(int(lastHost.Add(1)))}})
-				}
-				b := New(opts)
-				defer b.Close()
+				b := withoutServers(t)
 				ctx, cancel := retry.WithTimeout(t.Context(), timeout)
 				defer cancel()
 				began := time.Now()
 				_, err := agreed(b, ask(ctx, b, tt.late, func(ctx context.Context, s *server) (struct{}, error) {
 					for range roundTrips {
-						r := retry.Sent(ctx, s.addr)
-						if err := retry.Sleep(ctx, tt.delays[s.index]); err != nil {
-							return struct{}{}, backend.ErrNoAnswer
+						if err := answerAfter(ctx, s, tt.delays[s.index]); err != nil {
+							return struct{}{}, err
 						}
-						r.Answered()
-						rediscommon.Heard(ctx)
 					}
 					return struct{}{}, nil
 				}))
@@ -59,4 +73,40 @@ func TestAskFollowsTheMajority(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestRefusedReleaseEndsWithTheLease(t *testing.T) {
+	const ttl = 8 * time.Second
+	for _, delay := range []time.Duration{time.Millisecond, 700 * time.Millisecond} {
+		for refusing := 1; refusing <= 3; refusing++ {
+			synctest.Test(t, func(t *testing.T) {
+				h := &hold{client: client{b: withoutServers(t), claim: claim{TTL: ttl}}}
+				began := time.Now()
+				err := h.end(t.Context(), func(ctx context.Context, s *server) (struct{}, error) {
+					if err := answerAfter(ctx, s, delay); err != nil || s.index >= refusing {
+						return struct{}{}, err
+					}
+					return struct{}{}, &backend.ServiceError{Kind: backend.ErrUnavailable, Unchanged: true}
+				})
+				h.b.servers[0].pending.Wait()
+				if took := time.Since(began); (err == nil) != (refusing == 1) || took < ttl || took > ttl+3*delay {
+					t.Errorf("%d servers refuse after %v: the requests end after %v with %v", refusing, delay, took, err)
+				}
+			})
+		}
+	}
+}
+
+// The lease of a detached lock may be much longer than the TTL of whoever releases it.
+func TestSlowReleaseOutlastsTheTTL(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const ttl, delay = time.Second, 700 * time.Millisecond
+		h := &hold{client: client{b: withoutServers(t), claim: claim{TTL: ttl}}}
+		err := h.end(t.Context(), func(ctx context.Context, s *server) (struct{}, error) {
+			return struct{}{}, errors.Join(answerAfter(ctx, s, delay), answerAfter(ctx, s, delay))
+		})
+		if err != nil {
+			t.Error(err)
+		}
+	})
 }

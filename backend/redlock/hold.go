@@ -86,11 +86,11 @@ func (h *hold) ending(ran *backend.Result) []byte {
 	return encode(groupRun{Host: h.claim.Owner.Host, Result: ran})
 }
 
-// end sends the last request of this hold. Servers that do not answer are asked again until the lease ends there.
+// end sends the last request of this hold.
 func (h *hold) end(ctx context.Context, last request[struct{}]) error {
-	r := send(h.b, h.b.servers, h.claim.TTL, repeated(contend.Release, func(ctx context.Context, s *server) (struct{}, error) {
+	r := sendRelease(h.b, h.b.servers, h.claim.TTL, contend.Release, func(ctx context.Context, s *server) (struct{}, error) {
 		return last(rediscommon.ForHolder(ctx, h.claim.Token), s)
-	}))
+	})
 	_, err := agreed(h.b, collect(ctx, h.b, 0, r))
 	return err
 }

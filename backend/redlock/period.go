@@ -72,13 +72,18 @@ func (b *Backend) SwapPeriod(ctx context.Context, name string, old backend.Perio
 		return false, err
 	}
 	id, ballot := uuid.NewString(), max(old.Now.UnixMicro(), 1)
+	proposed := false
 	for n := 1; ; n++ {
 		next, higher, err := c.askPeriod(ctx, 0, "prepare", name, ballot)
 		if err == nil {
 			if next.Version == old.Version { // otherwise this client completes the swap of another one
 				next.Version, next.Text = id, text
 			}
+			proposed = true
 			_, higher, err = c.askPeriod(ctx, 0, "accept", name, ballot, next.Version, next.Text, keep.Milliseconds())
+		}
+		if higher == 0 && !proposed && backend.Retryable(err) { // a promise alone changes no value, so the caller has nothing to undo
+			return false, &backend.ServiceError{Msg: err.Error(), Kind: backend.ErrUnavailable, Err: err, Unchanged: true}
 		}
 		if higher == 0 {
 			return err == nil && next.Version == id, err
