@@ -66,7 +66,7 @@ func (c *process) wait() result {
 	if !slices.Contains(c.args, "--json") || r.code != 0 {
 		p.note("%s: %.20s exits with %d: %q", c.host, c.args, r.code, r.stdout+r.stderr)
 	}
-	p.expect(r.code != 70 && !strings.Contains(r.stderr, "goroutine "), "internal error")
+	p.guarantee(r.code != 70 && !strings.Contains(r.stderr, "goroutine "), "internal error")
 	return r
 }
 

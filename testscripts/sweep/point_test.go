@@ -33,6 +33,7 @@ type point struct {
 
 	notes              sync.Mutex
 	broken, transcript []string
+	inexcusable        bool // load can't explain one of the broken promises
 }
 
 func (s *sweep) try(t *testing.T, play scenario, f fault, at int64) *point {
@@ -41,11 +42,11 @@ func (s *sweep) try(t *testing.T, play scenario, f fault, at int64) *point {
 		t: t, dlock: s.dlock, dir: t.TempDir(), namespace: fmt.Sprint("p", s.namespaces.Add(1)), began: time.Now(),
 	}
 	play(p)
-	p.expect(p.read("overlap") == "", "two jobs at once")
+	p.guarantee(p.read("overlap") == "", "two jobs at once")
 	var last uint64
 	for text := range strings.FieldsSeq(p.read("fences")) {
 		fence, _ := strconv.ParseUint(text, 10, 64)
-		p.expect(fence > last, "a fencing token did not grow")
+		p.guarantee(fence > last, "a fencing token did not grow")
 		last = fence
 	}
 	p.note("started %q, ended %q, inbox %q", p.started(), p.read("ended"), p.read("inbox"))
@@ -85,7 +86,7 @@ func (p *point) note(format string, args ...any) {
 	p.transcript = append(p.transcript, fmt.Sprintf("%6.2f %s", time.Since(p.began).Seconds(), fmt.Sprintf(format, args...)))
 }
 
-// expect records a broken promise. Its text must be the same in each try.
+// expect records a broken promise that a busy machine may explain. Its text must be the same in each try.
 func (p *point) expect(holds bool, otherwise string, args ...any) {
 	if holds {
 		return
@@ -96,6 +97,31 @@ func (p *point) expect(holds bool, otherwise string, args ...any) {
 	p.broken = append(p.broken, fmt.Sprintf(otherwise, args...))
 }
 
+// guarantee is expect for a promise that holds under any load.
+func (p *point) guarantee(holds bool, otherwise string) {
+	p.expect(holds, "%s", otherwise)
+	p.notes.Lock()
+	defer p.notes.Unlock()
+	p.inexcusable = p.inexcusable || !holds
+}
+
+// conclude is guarantee for a promise that rests on the earlier steps of the scenario. If one of those has gone wrong, load may
+// explain both: for example, a job that timed out before it started leaves no failure for the check to find.
+func (p *point) conclude(holds bool, otherwise string) {
+	p.notes.Lock()
+	asPlanned := len(p.broken) == 0
+	p.notes.Unlock()
+	if asPlanned {
+		p.guarantee(holds, otherwise)
+	} else {
+		p.expect(holds, "%s", otherwise)
+	}
+}
+
+func (p *point) expectAtMostOneRun() {
+	p.guarantee(len(p.started()) <= 1, "the job ran twice in one period")
+}
+
 func (p *point) expectCode(victim result, usual int) {
 	signalled := p.signal != 0 && victim.code == 128+int(p.signal)
 	p.expect(victim.code == usual || signalled, "exit code %d", victim.code)
@@ -104,14 +130,15 @@ func (p *point) expectCode(victim result, usual int) {
 // expectRun checks that the victim has run its job, unless it reports a signal.
 func (p *point) expectRun(victim result, code int) {
 	p.expectCode(victim, code)
-	p.expect(p.hasEnded("a") || (!p.harmless() && victim.code != code), "the run is lost")
+	p.conclude(p.hasEnded("a") || (!p.harmless() && victim.code != code), "the run is lost")
 	p.expect(!p.harmless() || !strings.Contains(victim.stderr, "lock was lost"), "false report of a lost lock")
 }
 
 // expectAlarm returns the output of a check, which must find a problem.
 func (p *point) expectAlarm(names ...string) string {
 	check := p.run("c", append([]string{"inspect", "--check"}, names...)...)
-	p.expect(check.code == 1, "the check misses a job that failed or did not run")
+	p.conclude(check.code != 0, "the check misses a job that failed or did not run")
+	p.expect(check.code <= 1, "the check exits with %d", check.code)
 	return check.stdout
 }
 

@@ -31,7 +31,7 @@ var scenarios = map[string]scenario{
 	"acquire-release": acquireRelease,
 	"release":         release,
 	"also":            also,
-	"notify":          func(p *point) { notify(p, fails, "job: failed") },
+	"notify":          func(p *point) { notify(p, 3, "job: failed") },
 	"notify-recovery": notifyRecovery,
 	"forget":          forget,
 }
@@ -67,7 +67,7 @@ func cronRuns(p *point, code int) {
 	p.expectFree()
 	b := p.run("b", line...)
 	p.expect(b.code == p.codeOf("b", code, 0), "the second host exits with %d", b.code)
-	p.expect(len(p.started()) <= 1, "the job ran twice in one period")
+	p.expectAtMostOneRun()
 	if code == 0 {
 		p.expectVerdict(p.hasFinished(a) || p.hasEnded("b"))
 		return
@@ -91,8 +91,8 @@ func cronRival(p *point) {
 	p.expectCode(a, 0)
 	p.expectFree()
 	runs := len(p.started())
-	p.expect(runs <= 1, "the job ran twice in one period")
-	p.expect(runs > 0 || !p.harmless(), "the run is lost")
+	p.expectAtMostOneRun()
+	p.conclude(runs > 0 || !p.harmless(), "the run is lost")
 	if b.code == exitBusy && runs == 0 { // the check reports this only after --max-late
 		p.expect(strings.Contains(p.must("c", 0, "inspect", "--json"), "refused"), "a refused start leaves no trace")
 		return
@@ -105,7 +105,7 @@ func cronSkips(p *point) {
 	p.must("b", 0, line...)
 	p.expectCode(p.victim(line...), 0)
 	p.expectFree()
-	p.expect(!p.hasStarted("a"), "the job ran twice in one period")
+	p.expectAtMostOneRun()
 	p.expectNoAlarm()
 }
 
@@ -116,7 +116,8 @@ func cronRunning(p *point) {
 	p.await("the job", func() bool { return p.hasStarted("b") })
 	p.expectCode(p.victim(line...), 0)
 	p.expect(os.WriteFile(filepath.Join(p.dir, "go"), nil, 0o600) == nil, "cannot end the job")
-	p.expect(b.wait().code == 0 && !p.hasStarted("a"), "the running job is disturbed")
+	p.expect(b.wait().code == 0, "the running job is disturbed")
+	p.expectAtMostOneRun()
 	if !p.kills() { // a queue may keep a killed waiter until the next one comes
 		p.expectFree()
 		p.expectNoAlarm()
@@ -129,7 +130,7 @@ func cronNotFound(p *point) {
 		p.expectAlarm()
 	}
 	p.must("b", 0, p.cron("job", "-c", succeeds)...)
-	p.expect(p.hasStarted("b"), "the run is lost")
+	p.conclude(p.hasStarted("b"), "the run is lost")
 }
 
 func retryFailed(p *point) {
@@ -141,7 +142,7 @@ func retryFailed(p *point) {
 	p.expectVerdict(p.hasFinished(a))
 	p.must("b", 0, line...)
 	p.expect(a.code != 0 || p.endInDoubt.Load() || !p.hasStarted("b"), "a success was repeated")
-	p.expect(p.hasEnded("a") || p.hasEnded("b"), "the retry is lost")
+	p.conclude(p.hasEnded("a") || p.hasEnded("b"), "the retry is lost")
 	p.expectNoAlarm()
 }
 
@@ -150,7 +151,9 @@ func deploy(number int, flags ...string) []string {
 }
 
 func (p *point) expectOutdated(number int) {
-	p.expect(p.run("older", deploy(number)...).code == exitLost && !p.hasStarted("older"), "a lower number ran")
+	older := p.run("older", deploy(number)...)
+	p.conclude(!p.hasStarted("older"), "a lower number ran")
+	p.expect(older.code == exitLost, "a lower number exits with %d", older.code)
 }
 
 func sequence(p *point) {
@@ -170,9 +173,10 @@ func sequence(p *point) {
 
 func outdated(p *point) {
 	p.must("first", 3, "run", "--sequence", "5", "job", "-c", fails)
-	p.expectCode(p.victim(deploy(4)...), exitLost)
+	a := p.victim(deploy(4)...)
+	p.conclude(!p.hasStarted("a"), "a lower number ran")
+	p.expectCode(a, exitLost)
 	p.expectFree()
-	p.expect(!p.hasStarted("a"), "a lower number ran")
 	p.expectAlarm("job")
 }
 
@@ -194,18 +198,20 @@ func queueBuilds(p *point, ofB, ofVictim int) result {
 
 func supersede(p *point) {
 	p.expectRun(queueBuilds(p, 6, 7), 0)
-	p.expect(!slices.Equal(p.started(), []string{"a", "b"}), "a lower number ran")
+	p.guarantee(!slices.Equal(p.started(), []string{"a", "b"}), "a lower number ran")
 }
 
 func supersedeOlder(p *point) {
 	a := queueBuilds(p, 7, 6)
 	p.expectCode(a, p.codeOf("a", 0, exitLost))
-	p.expect(!slices.Equal(p.started(), []string{"b", "a"}), "a lower number ran")
-	p.expect(p.hasEnded("b"), "a lower number displaced a higher one")
+	p.guarantee(!slices.Equal(p.started(), []string{"b", "a"}), "a lower number ran")
+	p.conclude(p.hasEnded("b"), "a lower number displaced a higher one")
 }
 
 func (p *point) expectHeld() {
-	p.expect(p.run("c", "run", "--no-wait", "job", "--", "true").code == exitBusy, "the lock is not held")
+	c := p.run("c", "run", "--no-wait", "job", "--", "true")
+	p.conclude(c.code != 0, "the lock is not held")
+	p.expect(c.code == exitBusy, "a start behind the holder exits with %d", c.code)
 }
 
 func (p *point) releaseAcquired(a result) {
@@ -287,21 +293,24 @@ func also(p *point) {
 	p.expectAlarm()
 }
 
-// notify runs a command between two checks. The second is the victim, and has news to send.
-func notify(p *point, command, news string) {
+// notify runs a job with this exit code between two checks. The second is the victim, and has news to send.
+func notify(p *point, code int, news string) {
 	check := []string{"inspect", "--check", "--notify", "cat >>inbox"}
 	p.must("first", 0, p.cron("healthy", "--", "true")...)
 	p.must("b", 0, check...)
-	p.run("first", p.cron("--retry-failed", "job", "-c", command)...)
+	p.must("first", code, p.cron("--retry-failed", "job", "-c", job("true", code))...)
 	old := len(p.read("inbox"))
 	wasSent := func(words string) bool { return strings.Contains(p.read("inbox")[old:], words) }
+	blamesService := func() bool { return wasSent("cannot") || wasSent("refuses") }
 	p.expectCode(p.victim(check...), 0)
 	if p.harmless() {
-		p.expect(wasSent(news), "the check exits without sending its notification")
-		p.expect(!wasSent("cannot") && !wasSent("refuses"), "false alarm about the lock service")
+		p.expect(!blamesService(), "false alarm about the lock service")
+		p.conclude(wasSent(news), "the check exits without sending its notification")
 	}
-	p.run("b", check...) // waits for the lease if the victim has left its lock behind
-	p.expect(wasSent(news), "the notification is lost")
+	next := p.run("b", check...) // waits for the lease if the victim has left its lock behind
+	completed := next.code == 0 && !blamesService()
+	p.expect(completed || wasSent(news), "the next check does not complete")
+	p.conclude(wasSent(news), "the notification is lost")
 	sent := p.read("inbox")
 	p.must("b", 0, check...)
 	p.expect(p.read("inbox") == sent, "the notification keeps coming")
@@ -309,7 +318,7 @@ func notify(p *point, command, news string) {
 
 func notifyRecovery(p *point) {
 	p.must("first", 3, p.cron("job", "-c", fails)...)
-	notify(p, succeeds, "recovered")
+	notify(p, 0, "recovered")
 }
 
 func forget(p *point) {

@@ -97,7 +97,7 @@ func (s *sweep) runScenario(t *testing.T, play scenario, faults ...fault) {
 	all.Wait()
 }
 
-// judge fails the test if a point breaks the same promise twice, since a busy machine can break a time limit once.
+// judge tries a point, and fails the test if it is wrong.
 func (s *sweep) judge(t *testing.T, play scenario, f fault, at int64) *point {
 	throttle := s.throttle
 	if f.slow {
@@ -114,16 +114,55 @@ func (s *sweep) judge(t *testing.T, play scenario, f fault, at int64) *point {
 	if len(first.broken) == 0 {
 		return first
 	}
-	second := s.try(t, play, f, at)
-	repeated := func(promise string) bool { return slices.Contains(second.broken, promise) }
-	verdict := "once"
-	if slices.ContainsFunc(first.broken, repeated) {
-		verdict = "WRONG"
+	last, isWrong := confirm(first, func() *point { return s.try(t, play, f, at) })
+	if isWrong {
 		s.wrong.Add(1)
-		t.Error("\n" + strings.Join(first.transcript, "\n"))
+		t.Error("\n" + strings.Join(last.transcript, "\n"))
+		fmt.Printf("WRONG: %s: %s\n", t.Name(), strings.Join(last.broken, "; "))
 	} else {
 		s.failedOnce.Add(1)
+		fmt.Printf("once: %s: %s\n", t.Name(), strings.Join(first.broken, "; "))
 	}
-	fmt.Printf("%s: %s: %s\n", verdict, t.Name(), strings.Join(first.broken, "; "))
-	return second
+	return last
+}
+
+// confirm decides about a point that has broken a promise. It only gets a second try if a busy machine may be to blame.
+func confirm(first *point, tryAgain func() *point) (last *point, isWrong bool) {
+	if first.inexcusable {
+		return first, true
+	}
+	second := tryAgain()
+	repeated := func(promise string) bool { return slices.Contains(second.broken, promise) }
+	return second, second.inexcusable || slices.ContainsFunc(first.broken, repeated)
+}
+
+func TestOnlyLoadIsForgiven(t *testing.T) {
+	steps := map[string]scenario{
+		"timeout":    func(p *point) { p.expect(false, "timeout") },
+		"overlap":    func(p *point) { p.guarantee(false, "overlap") },
+		"lost-alarm": func(p *point) { p.conclude(false, "lost alarm") },
+	}
+	play := func(names string) *point {
+		p := new(point)
+		for name := range strings.FieldsSeq(names) {
+			steps[name](p)
+		}
+		return p
+	}
+	for _, tt := range []struct {
+		first, second string
+		isWrong       bool
+	}{
+		{"timeout", "", false},
+		{"timeout lost-alarm", "", false},
+		{"timeout", "timeout", true},
+		{"timeout", "lost-alarm", true},
+		{"timeout overlap", "", true},
+		{"overlap", "", true},
+		{"lost-alarm", "", true},
+	} {
+		if _, isWrong := confirm(play(tt.first), func() *point { return play(tt.second) }); isWrong != tt.isWrong {
+			t.Errorf("%+v: got %v", tt, isWrong)
+		}
+	}
 }
