@@ -47,7 +47,11 @@ func BenchmarkFleet(b *testing.B) {
 				costs := m.compare(b, programs, hosts, task)
 				fmt.Fprintf(&table, "| %s | %s | %d | %d | %d |", service, task.name, hosts, costs[0].reads, costs[0].writes)
 				for _, before := range costs[1:] {
-					fmt.Fprintf(&table, " %d | %d | %.2f |", before.reads, before.writes, float64(costs[0].writes)/float64(before.writes))
+					ratio := "-"
+					if before.writes > 0 {
+						ratio = fmt.Sprintf("%.2f", float64(costs[0].writes)/float64(before.writes))
+					}
+					fmt.Fprintf(&table, " %d | %d | %s |", before.reads, before.writes, ratio)
 				}
 				table.WriteString("\n")
 			}
