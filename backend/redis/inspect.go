@@ -103,9 +103,12 @@ func (b *Backend) names(ctx context.Context) ([]string, error) {
 	return slices.Compact(found), nil
 }
 
+// scanCount is roughly how many keys one SCAN looks at.
+const scanCount = 1000
+
 // scan searches one server for locks.
 func (b *Backend) scan(ctx context.Context, node *redis.Client) (names []string, err error) {
-	keys := node.ScanType(ctx, 0, b.statePattern(), 1000, "hash").Iterator()
+	keys := node.ScanType(ctx, 0, b.statePattern(), scanCount, "hash").Iterator()
 	for key := range keys.Vals(ctx) {
 		if name, ok := b.nameOf(key); ok {
 			names = append(names, name)

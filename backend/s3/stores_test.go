@@ -57,8 +57,7 @@ func (s *quirkyStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		s.quirk == "demands headers" && r.Method == http.MethodPut && (r.Header.Get("Content-MD5") == "" || r.Header.Get("X-Amz-Server-Side-Encryption") != "AES256"):
 		fail(http.StatusForbidden, "AccessDenied")
 	case key == "":
-		keys := strings.Join(slices.Collect(maps.Keys(s.objects)), "</Key></Contents><Contents><Key>")
-		fmt.Fprintf(w, "<ListBucketResult><Contents><Key>%s</Key></Contents></ListBucketResult>", keys)
+		s.list(w, r.URL.Query().Get("continuation-token"))
 	case r.Method == http.MethodGet && !exists:
 		fail(http.StatusNotFound, "NoSuchKey")
 	case r.Method == http.MethodGet:
@@ -82,6 +81,23 @@ func (s *quirkyStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		s.objects[key] = string(body)
 		w.Header().Set("ETag", fmt.Sprintf(`"%x"`, md5.Sum(body)))
 	}
+}
+
+// keysPerPage is less than in real stores, but still more than dlock reads at the same time.
+const keysPerPage = 2 * listers
+
+// list writes the page that begins with the key first.
+func (s *quirkyStore) list(w io.Writer, first string) {
+	keys := slices.DeleteFunc(slices.Sorted(maps.Keys(s.objects)), func(key string) bool { return key < first })
+	fmt.Fprint(w, "<ListBucketResult>")
+	for i, key := range keys {
+		if i == keysPerPage {
+			fmt.Fprintf(w, "<NextContinuationToken>%s</NextContinuationToken>", key)
+			break
+		}
+		fmt.Fprintf(w, "<Contents><Key>%s</Key></Contents>", key)
+	}
+	fmt.Fprint(w, "</ListBucketResult>")
 }
 
 // pause lets other requests go first.
@@ -158,6 +174,25 @@ func TestDoctorRacesWrites(t *testing.T) {
 	for _, quirk := range []string{"", "denies DELETE"} {
 		_, address := startQuirky(t, quirk)
 		backendtest.Finds(t, open(t, address), time.Minute, backend.OK, "conditions", "writes race")
+	}
+}
+
+func TestInspectOneObjectMoreThanAPage(t *testing.T) {
+	t.Parallel()
+	var names, objects []string
+	for i := range keysPerPage + 1 {
+		name := fmt.Sprintf("j%03d", i)
+		names = append(names, name)
+		objects = append(objects, name+suffix, fmt.Sprintf(`{"name":%q,"record":{"fence":5,"last":{"start":5,"host":%[1]q}}}`, name))
+	}
+	_, address := startQuirky(t, "", objects...)
+	hasOwnRun := func(s backend.Status, name string) bool {
+		return s.Name == name && s.Last != nil && s.Last.Host == name
+	}
+	for _, asked := range [][]string{nil, names} {
+		if list, err := open(t, address).Inspect(t.Context(), asked...); err != nil || !slices.EqualFunc(list, names, hasOwnRun) {
+			t.Errorf("asking for %d names shows %d locks, want %d with their runs: %v", len(asked), len(list), len(names), err)
+		}
 	}
 }
 

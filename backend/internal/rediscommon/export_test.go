@@ -1,0 +1,3 @@
+package rediscommon
+
+const Batch = batch
