@@ -27,12 +27,13 @@ func writeScript(t *testing.T, content string, mode os.FileMode) string {
 
 func TestFind(t *testing.T) {
 	dir := t.TempDir()
+	missing := filepath.Join(dir, "missing")
 	plain := writeScript(t, "x", 0o644)
 	program := writeScript(t, "#!/bin/sh\n", 0o755)
 	if err := os.Mkdir(filepath.Join(dir, "folder"), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	t.Setenv("PATH", "/nonexistent:"+dir+":"+filepath.Dir(plain)+":"+filepath.Dir(program))
+	t.Setenv("PATH", missing+":"+dir+":"+filepath.Dir(plain)+":"+filepath.Dir(program))
 	tests := []struct {
 		name, path string
 		code       int
@@ -43,7 +44,7 @@ func TestFind(t *testing.T) {
 		{dir, "", 126},
 		{"folder", "", 126},
 		{"nowhere", "", 127},
-		{"/nonexistent", "", 127},
+		{missing, "", 127},
 		{plain + "/x", "", 127},
 		{"", "", 127},
 		{"/dev/null", "", 126},
