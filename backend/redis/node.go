@@ -3,6 +3,7 @@ package redis
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -82,10 +83,15 @@ func (n *Node) Do(ctx context.Context, commands ...[]any) ([]any, error) {
 
 // Run runs a script.
 func (n *Node) Run(ctx context.Context, script *redis.Script, keys []string, args ...any) (Reply, error) {
+	var unsent atomic.Bool
 	reply, err := call(ctx, n.b, func(ctx context.Context, client redis.UniversalClient) (any, error) {
 		reply, err := script.Run(ctx, client, keys, args...).Result()
+		unsent.Store(errors.Is(err, context.Canceled)) // the client library only notices that before it sends a command
 		return reply, rediscommon.NameCommand(script.Hash(), err)
 	})
+	if e, ok := errors.AsType[*backend.ServiceError](err); ok && unsent.Load() {
+		e.Unchanged = true
+	}
 	list, _ := reply.([]any)
 	return list, err
 }

@@ -29,14 +29,15 @@ func isOperation(req relay.Request, name string) bool {
 	return bytes.Contains(req.Data, []byte("\r\n"+name+"\r\n"))
 }
 
-// abandonTake gives up a request while its takes are on their way. The returned function waits for the withdrawal.
-func abandonTake(t *testing.T, s servers, beforeRelease func(server int)) (awaitWithdrawal func()) {
+// abandonTake gives up a request while a command or an operation is on its way to each server.
+// The returned function waits for the withdrawal.
+func abandonTake(t *testing.T, s servers, during string, beforeRelease func(server int)) (awaitWithdrawal func()) {
 	relays, addrs := behindRelays(t, s)
 	req := requestFor(time.Hour)
 	scope := cleanup.Scope{Group: new(cleanup.Group), Outage: time.Hour, Request: req}
 	ctx, cancel := context.WithCancel(cleanup.With(t.Context(), scope))
 	defer cancel()
-	var takes atomic.Int32
+	var arrived atomic.Int32
 	withdrawing := make(chan struct{})
 	for i, r := range relays {
 		if err := lockScript().Load(t.Context(), s[i].Client()).Err(); err != nil {
@@ -45,8 +46,8 @@ func abandonTake(t *testing.T, s servers, beforeRelease func(server int)) (await
 		r.Intercept(func(req relay.Request) {
 			if isOperation(req, "release") {
 				beforeRelease(i)
-			} else if isOperation(req, "take") {
-				if int(takes.Add(1)) == len(s) {
+			} else if isOperation(req, during) {
+				if int(arrived.Add(1)) == len(s) {
 					cancel()
 				}
 				<-withdrawing
@@ -70,14 +71,15 @@ func TestRefusedTakeNeedsNoWithdrawal(t *testing.T) {
 	t.Parallel()
 	s := start(t, 3)
 	s[:2].needReplicas(t, 1)
-	abandonTake(t, s, func(int) {})()
+	abandonTake(t, s, "take", func(int) {})()
+	abandonTake(t, s, "hello", func(int) {})() // each refusal leads to a new connection, so a wait often ends here
 }
 
 func TestGrantedTakeIsWithdrawnDespiteRefusals(t *testing.T) {
 	t.Parallel()
 	s := start(t, 3)
 	var once [3]sync.Once
-	awaitWithdrawal := abandonTake(t, s, func(i int) {
+	awaitWithdrawal := abandonTake(t, s, "take", func(i int) {
 		once[i].Do(func() {
 			admin := s[i].Client()
 			backendtest.Poll(backendtest.Patience, func() bool { return admin.Exists(t.Context(), "dlock:{j}").Val() == 1 })

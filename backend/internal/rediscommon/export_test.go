@@ -1,3 +1,0 @@
-package rediscommon
-
-const Batch = batch
