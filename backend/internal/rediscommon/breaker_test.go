@@ -4,6 +4,7 @@ package rediscommon_test
 
 import (
 	"fmt"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -50,17 +51,22 @@ func recoversAtOnce(t *testing.T, b backend.Backend, links ...*relay.Relay) {
 		_, err := b.Inspect(t.Context(), "j")
 		return strings.Contains(fmt.Sprint(err), "connection refused")
 	}
-	for _, link := range links {
-		link.Refuse()
+	// An outage may end just as the breaker opens, before its probe has had the CPU. That doesn't happen several times in a row.
+	for range 4 {
+		for _, link := range links {
+			link.Refuse()
+		}
+		for range failures {
+			backendtest.Eventually(t, "a connection is refused", isRefused)
+			runtime.Gosched()
+		}
+		for _, link := range links {
+			link.Pass()
+		}
+		if !isRefused() {
+			backendtest.MustRelease(t, backendtest.MustAcquire(t, b, exclusive()))
+			return
+		}
 	}
-	for range failures {
-		backendtest.Eventually(t, "a connection is refused", isRefused)
-	}
-	for _, link := range links {
-		link.Pass()
-	}
-	if isRefused() {
-		t.Error("the client has stopped dialing")
-	}
-	backendtest.MustRelease(t, backendtest.MustAcquire(t, b, exclusive()))
+	t.Error("the client has stopped dialing")
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/dlock/dlock/backend"
 )
 
-// batch is the number of locks in one round trip.
-const batch = 200
+// Batch is the number of locks in one round trip.
+const Batch = 200
 
 // Inspect implements backend.Backend.Inspect with a function that reads several locks at once. Without names, it returns
 // the listed locks among those that known returns.
@@ -22,7 +22,7 @@ func Inspect(ctx context.Context, names []string, known func(context.Context) ([
 		}
 	}
 	list := make([]backend.Status, 0, len(names))
-	for some := range slices.Chunk(names, batch) {
+	for some := range slices.Chunk(names, Batch) {
 		statuses, err := read(ctx, some)
 		if err != nil {
 			return nil, err
