@@ -50,9 +50,11 @@ func (a *app) lintForCheck(tables []lint.Table, names []string, service target.T
 	defer cancel()
 	place := watchedPlace{service: service, machineFile: a.settings.machineFile, cronZone: calendar.SystemZone()}
 	linter.Environment = environment
-	linter.Watches = func(run lint.Run, own, inherited lint.Variables) bool {
-		isChecked := len(names) == 0 || slices.Contains(names, run.Name)
-		return isChecked && place.watches(ctx, run, own, inherited)
+	linter.Watches = func(run lint.Run, own, inherited lint.Variables) lint.Watch {
+		if len(names) > 0 && !slices.Contains(names, run.Name) {
+			return lint.Watch{}
+		}
+		return place.watches(ctx, run, own, inherited)
 	}
 	report = linter.Check(tables...)
 	return report, ctx.Err() == nil
@@ -60,8 +62,9 @@ func (a *app) lintForCheck(tables []lint.Table, names []string, service target.T
 
 // listNotStarted tells a person which lines the lock service hasn't heard from. Only --notify knows whether they are overdue.
 func (a *app) listNotStarted(checked status.Checked, first status.Report) {
-	lines, _ := checked.NotStarted(first)
-	for _, line := range lines {
-		a.ui.Note("", "%s: %s", line.Position, line.Describe("not started yet"))
+	for _, line := range checked.NotStarted(first) {
+		if !line.Unsure {
+			a.ui.Note("", "%s: %s", line.Position, line.Describe("not started yet"))
+		}
 	}
 }

@@ -23,21 +23,38 @@ type watchedPlace struct {
 }
 
 // watches is lint.Linter.Watches. What the crontab doesn't set should come from /etc/environment, but the check's own
-// variables may show that cron passes on others, so the line has to qualify with both.
-func (w watchedPlace) watches(ctx context.Context, run lint.Run, own, inherited lint.Variables) bool {
-	qualifies := func(v lint.Variables) bool { return w.hasZone(run, v) && w.hasService(ctx, run, v) }
-	return run.Place != "" && qualifies(own.Or(inherited)) && qualifies(own.Or(os.LookupEnv))
+// variables may show that cron passes on others, so the line is only certain if it qualifies with both.
+func (w watchedPlace) watches(ctx context.Context, run lint.Run, own, inherited lint.Variables) lint.Watch {
+	underCron, here := own.Or(inherited), own.Or(os.LookupEnv)
+	if run.Place == "" || !w.hasZone(run, underCron) {
+		return lint.Watch{}
+	}
+	same, err := w.hasService(ctx, run, underCron)
+	if !same && err == nil {
+		return lint.Watch{}
+	}
+	sameHere, _ := w.hasService(ctx, run, here) // an error leaves it uncertain
+	samePlace := same && sameHere && w.completesAlike(underCron)
+	sameTimes := w.hasZone(run, here) && !run.Period.DiffersIn(w.cronZone, time.Now())
+	return lint.Watch{Possible: true, Certain: samePlace && sameTimes, Setup: w.setup(run, underCron)}
 }
 
-// hasZone reports whether cron and dlock certainly agree on when the job is due.
+// setup returns lint.Watch.Setup.
+func (w watchedPlace) setup(run lint.Run, v lint.Variables) string {
+	values := []string{run.Flags.Lookup("time-zone").Value.String()}
+	for _, variable := range completingVariables(w.service.URL) {
+		value, _ := v(variable)
+		values = append(values, value)
+	}
+	return strings.Join(values, "\n")
+}
+
+// hasZone reports whether the job's time zone is known, and no variable moves cron or dlock out of the host's.
 func (w watchedPlace) hasZone(run lint.Run, v lint.Variables) bool {
 	if run.ZoneUnknown || w.namesOtherZone(v, "CRON_TZ") {
 		return false
 	}
-	if !run.Flags.Changed("time-zone") && w.namesOtherZone(v, "TZ") {
-		return false
-	}
-	return !run.Period.DiffersIn(w.cronZone, time.Now())
+	return run.Flags.Changed("time-zone") || !w.namesOtherZone(v, "TZ")
 }
 
 func (w watchedPlace) namesOtherZone(v lint.Variables, variable string) bool {
@@ -51,50 +68,54 @@ func (w watchedPlace) namesOtherZone(v lint.Variables, variable string) bool {
 	return err != nil || days.DiffersIn(zone, time.Now())
 }
 
-// hasService reports whether the job certainly uses the check's lock service and namespace.
-func (w watchedPlace) hasService(ctx context.Context, run lint.Run, v lint.Variables) bool {
+// hasService reports whether the job has the check's URL and namespace. The error is that of its backend file.
+func (w watchedPlace) hasService(ctx context.Context, run lint.Run, v lint.Variables) (bool, error) {
 	s := settings{flags: run.Flags, env: v, machineFile: w.machineFile}
 	namespace := s.lookup("namespace")
 	if namespace.value != w.service.Namespace || (namespace.by != notGiven) != w.service.NamespaceSet {
-		return false
+		return false, nil
 	}
+	return w.hasURL(ctx, s)
+}
+
+// completesAlike reports whether the job fills the gaps of the URL as the check does.
+func (w watchedPlace) completesAlike(v lint.Variables) bool {
 	differs := func(variable string) bool {
 		value, set := v(variable)
 		setByCron := variable == "HOME" && !set
 		return !setByCron && value != os.Getenv(variable)
 	}
-	return w.hasURL(ctx, s) && !slices.ContainsFunc(completingVariables(w.service.URL), differs)
+	return !slices.ContainsFunc(completingVariables(w.service.URL), differs)
 }
 
-func (w watchedPlace) hasURL(ctx context.Context, s settings) bool {
+func (w watchedPlace) hasURL(ctx context.Context, s settings) (bool, error) {
 	url, file := s.lookup("backend"), s.lookup("backend-file")
 	switch {
 	case s.usesDefaultLocks():
-		return w.service.URL == ""
+		return w.service.URL == "", nil
 	case file.by > url.by:
 		return w.isInFile(ctx, file.value)
 	case url.by != notGiven:
-		return strings.TrimSpace(url.value) == w.service.URL
+		return strings.TrimSpace(url.value) == w.service.URL, nil
 	}
 	return w.isInFile(ctx, w.machineFile)
 }
 
 // isInFile reports whether a backend file has the check's URL. It leaves a pipe unread, since that is meant for the job.
-func (w watchedPlace) isInFile(ctx context.Context, path string) bool {
+func (w watchedPlace) isInFile(ctx context.Context, path string) (bool, error) {
 	if !filepath.IsAbs(path) {
-		return false
+		return false, nil
 	}
 	if path == w.service.File {
-		return true
+		return true, nil
 	}
-	same, _ := held.Await(ctx, 0, func() (bool, error) {
+	return held.Await(ctx, 0, func() (bool, error) {
 		if target.IsStream(path) {
 			return false, nil
 		}
 		t, err := target.FromFile(path)
-		return err == nil && t.URL == w.service.URL, nil
+		return err == nil && t.URL == w.service.URL, err
 	})
-	return same
 }
 
 // completingVariables returns the variables that fill the gaps of a URL, so that it may mean other locks for another line.

@@ -1,6 +1,10 @@
 package alarm
 
-import "strings"
+import (
+	"slices"
+	"strings"
+	"time"
+)
 
 // crontabPrefix begins the topic of an error that --lint has found, and status.Finding.Mistake follows. No lock name has
 // a tab, so such an alarm hides no problem of its lock.
@@ -12,8 +16,11 @@ const mostCrontabTopics = 5
 // neverStartedRule begins the status.Finding.Mistake of a job that has never started.
 const neverStartedRule = "never "
 
-// maxNeverStarted is how many of the crontab topics such jobs may take, so that they leave room for errors.
+// maxNeverStarted is how many of the crontab topics such jobs normally take, so that they leave room for errors and other hosts.
 const maxNeverStarted = 3
+
+// reminderLead lets a check send the reminder before the others do, even if it only runs hourly.
+const reminderLead = seconds(time.Hour / time.Second)
 
 func (t topic) isNeverStarted() bool {
 	return strings.HasPrefix(t.Lock, crontabPrefix+neverStartedRule)
@@ -50,25 +57,48 @@ func (s sight) witnessFor(t topic) Host {
 
 // mayOverlook reports whether the check could not read all that it needs to find a topic.
 func (s sight) mayOverlook(t topic) bool {
-	return (t.isCrontab() && s.Linted.Partial) || (t.isNeverStarted() && s.Linted.StartsUnknown)
+	if subject, ok := strings.CutPrefix(t.Lock, crontabPrefix+neverStartedRule); ok {
+		return s.Linted.Partial || s.Linted.StartsUnknown || slices.Contains(s.Linted.Undecided, subject)
+	}
+	return t.isCrontab() && s.Linted.Partial
 }
 
-// withFewCrontabs drops the crontab entries beyond the limits.
-func withFewCrontabs(entries []entry) (kept []entry) {
-	crontabs, neverStarted := 0, 0
+// hidesNeverStarted reports whether a check has found jobs that never started, and none of them has an entry. No other host's
+// message would then mention them.
+func hidesNeverStarted(entries []entry, faults []fault) bool {
+	isListed := func(e entry) bool { return e.isNeverStarted() && indexOf(faults, e.topic) >= 0 }
+	return slices.ContainsFunc(faults, fault.isNeverStarted) && !slices.ContainsFunc(entries, isListed)
+}
+
+// admitsNeverStarted reports whether another job that never started may get an entry.
+func admitsNeverStarted(entries []entry, faults []fault) bool {
+	return countEntries(entries, entry.isNeverStarted) < maxNeverStarted || hidesNeverStarted(entries, faults)
+}
+
+func countEntries(entries []entry, matches func(entry) bool) (count int) {
 	for _, e := range entries {
-		if e.isNeverStarted() {
-			neverStarted++
-			if neverStarted > maxNeverStarted {
-				continue
-			}
+		if matches(e) {
+			count++
 		}
-		if e.isCrontab() {
-			crontabs++
+	}
+	return count
+}
+
+// withFewCrontabs drops the crontab entries beyond the limit. Jobs that never started get the places that errors leave.
+func withFewCrontabs(entries []entry) (kept []entry) {
+	isError := func(e entry) bool { return e.isCrontab() && !e.isNeverStarted() }
+	forErrors := mostCrontabTopics
+	forJobs := mostCrontabTopics - countEntries(entries, isError)
+	for _, e := range entries {
+		switch {
+		case isError(e) && forErrors > 0:
+			forErrors--
+		case e.isNeverStarted() && forJobs > 0:
+			forJobs--
+		case e.isCrontab():
+			continue
 		}
-		if !e.isCrontab() || crontabs <= mostCrontabTopics {
-			kept = append(kept, e)
-		}
+		kept = append(kept, e)
 	}
 	return kept
 }

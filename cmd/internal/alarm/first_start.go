@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -24,11 +25,14 @@ type FirstStarts struct {
 	Zone  *time.Location // cron's
 }
 
+var errNoStore = errors.New("this user has no usable default directory for file locks")
+
 // Add returns the result of a check with a finding for each such job. now must be from before the check's first look r, or a
 // job that has started since could seem overdue. The error is that of the store, and leaves the result usable.
 func (f FirstStarts) Add(ctx context.Context, seen status.Checked, r status.Report, now time.Time) (status.Checked, error) {
-	lines, certain := seen.NotStarted(r)
-	if f.Store == nil || seen.Linted.StartsUnknown || !certain {
+	lines := seen.NotStarted(r)
+	isSure := func(line status.CronLine) bool { return !line.Unsure }
+	if seen.Linted.StartsUnknown || (f.Store == nil && !slices.ContainsFunc(lines, isSure)) {
 		seen.Linted.StartsUnknown = true
 		return seen, nil
 	}
@@ -40,7 +44,9 @@ func (f FirstStarts) Add(ctx context.Context, seen status.Checked, r status.Repo
 	reported := map[string]bool{}
 	for _, w := range waits {
 		_, late := w.Period.Expression()
-		if now.Sub(w.due) >= late && !reported[w.Name] {
+		if w.Unsure {
+			seen.Linted.Undecided = append(seen.Linted.Undecided, w.Subject)
+		} else if now.Sub(w.due) >= late && !reported[w.Name] {
 			reported[w.Name] = true
 			seen.Findings = append(seen.Findings, f.finding(w, now))
 		}
@@ -57,7 +63,11 @@ type wait struct {
 }
 
 // remember stores these lines instead of the earlier ones, and returns them in the order in which they are due.
+// An unsure line keeps the wait that it has, but doesn't begin one.
 func (f FirstStarts) remember(ctx context.Context, lines []status.CronLine, now seconds) (waits []wait, err error) {
+	if f.Store == nil {
+		return nil, errNoStore
+	}
 	stored, err := f.Store.Load(ctx)
 	if err != nil {
 		return nil, err
@@ -67,6 +77,8 @@ func (f FirstStarts) remember(ctx context.Context, lines []status.CronLine, now 
 		w := wait{CronLine: line, key: f.keyOf(line), since: now}
 		if since, ok := old[w.key]; ok {
 			w.since = min(since, now) // the clock may have been set back
+		} else if line.Unsure {
+			continue
 		}
 		_, w.due = line.Period.Window(time.Unix(int64(w.since), 0))
 		waits = append(waits, w)
@@ -78,10 +90,10 @@ func (f FirstStarts) remember(ctx context.Context, lines []status.CronLine, now 
 	return waits, err
 }
 
-// keyOf returns a digest that changes with the times of a line, but not with its position or its command.
+// keyOf returns a digest that changes with the times and the setup of a line, but not with its position or its command.
 func (f FirstStarts) keyOf(line status.CronLine) string {
 	expression, _ := line.Period.Expression()
-	words := []string{line.Name, calendar.Canonical(expression), calendar.Canonical(line.Schedule), f.Zone.String()}
+	words := []string{line.Name, calendar.Canonical(expression), calendar.Canonical(line.Schedule), f.Zone.String(), line.Setup}
 	sum := sha256.Sum256([]byte(strings.Join(words, "\n")))
 	return base64.RawURLEncoding.EncodeToString(sum[:6])
 }

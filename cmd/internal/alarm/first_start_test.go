@@ -78,11 +78,19 @@ func TestWaitForAFirstStartBeginsAgain(t *testing.T) {
 func TestUnreadableSourcesDecideNoFirstStart(t *testing.T) {
 	for name, fail := range map[string]func(*fleet, error){
 		"the crontab": func(f *fleet, err error) { f.crontab.StartsUnknown = err != nil },
+		"the line":    func(f *fleet, err error) { f.crontab.Expected[0].Unsure = err != nil },
 		"the memory":  func(f *fleet, err error) { f.waiting[0].loadErr = err },
 		"the service": func(f *fleet, err error) { f.down = err != nil },
 		"the lock": func(f *fleet, err error) {
 			f.jobs.record("report")
 			f.jobs.locks[1].Err = err
+		},
+		"a forbidden lock": func(f *fleet, err error) {
+			f.jobs.record("report")
+			f.jobs.locks[1].Err = nil
+			if err != nil {
+				f.jobs.locks[1].Err = backend.ErrDenied
+			}
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -99,6 +107,31 @@ func TestUnreadableSourcesDecideNoFirstStart(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+func TestUnsureLineKeepsOnlyItsOwnAlarm(t *testing.T) {
+	simulate(t, func(f *fleet) {
+		f.install("report", "5 * * * *", time.UTC)
+		f.install("sync", "5 * * * *", time.UTC)
+		f.pass(time.Hour, nil)
+		f.want("2 new alarms")
+		f.crontab.Expected[0].Unsure = true
+		f.uninstall("sync")
+		f.pass(time.Hour, nil)
+		contains(t, f.want("1 recovered, 1 alarm still open"), "sync: recovered")
+		f.crontab.Expected[0].Setup = "another database"
+		f.pass(time.Hour, nil)
+		f.want("1 recovered")
+	})
+}
+
+func TestMissingStoreMattersOnlyWhileLinesWait(t *testing.T) {
+	for _, lines := range [][]status.CronLine{nil, {{Name: "report"}}} {
+		seen, err := FirstStarts{}.Add(t.Context(), status.Checked{Linted: status.Linted{Expected: lines}}, status.Report{}, time.Now())
+		if (err != nil) != (len(lines) > 0) || !seen.Linted.StartsUnknown {
+			t.Errorf("%+v, %v", seen.Linted, err)
+		}
 	}
 }
 
@@ -128,8 +161,33 @@ func TestJobsThatNeverStartLeaveRoomForErrors(t *testing.T) {
 		f.pass(5*pause, nil)
 		contains(t, f.want("3 new alarms, 4 alarms still open"), "\n4 more jobs never started")
 		f.crontab.Errors = linted(1000, "a", "b", "c").Errors
-		f.round()
-		f.want("2 new alarms, 8 alarms still open")
+		f.pass(time.Hour, nil)
+		f.want("3 new alarms, 7 alarms still open")
+	})
+}
+
+// neverStarted returns the result of a host on which these jobs have missed their first run.
+func neverStarted(locks ...string) status.Linted {
+	l := linted(1000, locks...)
+	for i, lock := range locks {
+		l.Errors[i].Text = lock + ": never started"
+		l.Errors[i].Mistake = neverStartedRule + lock
+	}
+	return l
+}
+
+func TestJobsThatNeverStartHideNoOtherHost(t *testing.T) {
+	simulate(t, func(f *fleet) {
+		other := neverStarted("report", "sync")
+		f.lint(time.Hour, neverStarted("a", "b", "c"), other, other)
+		contains(t, f.want("3 new alarms", "1 new alarm, 4 alarms still open"), "report: never started", "1 more job never started")
+	})
+}
+
+func TestHostWithoutAPlaceSendsTheReminder(t *testing.T) {
+	simulate(t, func(f *fleet) {
+		f.lint(day+time.Hour, linted(1000, "a", "b", "c", "d", "e"), neverStarted("report"), neverStarted("report"))
+		contains(t, f.want("5 new alarms", "reminder, 6 alarms still open"), "report: never started")
 	})
 }
 

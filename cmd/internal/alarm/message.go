@@ -171,7 +171,7 @@ func (e endedAlarm) describe() (words string) {
 	case e.topic == degraded:
 		words = "recovered: all its servers are working again"
 	case e.isNeverStarted():
-		words = "recovered: the job has now started, or its line on " + e.Witness.Name + " was changed or removed"
+		words = "recovered: the job has now started, another alarm has replaced this one, or its line on " + e.Witness.Name + " was changed or removed"
 	case e.isCrontab():
 		words = "recovered: dlock lint no longer finds this error on " + e.Witness.Name
 	case e.name() != e.Lock:

@@ -110,6 +110,9 @@ func (s sight) seesJobs() bool { return s.Jobs != nil }
 func (s sight) compare(old memory) (n news, next memory) {
 	faults := faultsOf(s.Findings)
 	remind := old.reminderDue(s.now)
+	if hidesNeverStarted(old.Open, faults) {
+		remind = old.reminderDue(s.now + reminderLead)
+	}
 	var entries []entry
 	for _, e := range old.Open {
 		if old.Marked { // the last message may have told its end
@@ -130,7 +133,9 @@ func (s sight) compare(old memory) (n news, next memory) {
 		}
 	}
 	for _, f := range old.unlisted(faults) {
-		entries = append(entries, s.found(entry{topic: f.topic}, f))
+		if !f.isNeverStarted() || admitsNeverStarted(entries, faults) {
+			entries = append(entries, s.found(entry{topic: f.topic}, f))
+		}
 	}
 	next = old.with(entries)
 	next.Marked = false

@@ -1,12 +1,17 @@
 package alarm
 
-import "github.com/dlock/dlock/cmd/internal/show/status"
+import (
+	"slices"
+
+	"github.com/dlock/dlock/cmd/internal/show/status"
+)
 
 // failsLongRun reports whether a run that was reported as too long has failed. People are waiting to hear how it ends, so
 // that is news even if the job had failed before. Like any other kind, it is sent only once until the job recovers.
 func (f fault) failsLongRun(delivered status.Kind) bool {
 	awaited := delivered&status.TooLong != 0 && delivered&status.FailedLong == 0
-	failed := f.kinds()&status.TooLong == 0 && f.kinds()&status.AnyFailure != 0
+	isFailure := func(found status.Finding) bool { return found.Kind&status.AnyFailure != 0 && found.LatestFailed }
+	failed := f.kinds()&status.TooLong == 0 && slices.ContainsFunc(f.findings, isFailure)
 	return awaited && failed
 }
 

@@ -88,6 +88,33 @@ func TestWarnAfter(t *testing.T) {
 			f.round()
 			f.want()
 		},
+		"the job had failed before, and one check misses the long run": func(f *fleet) {
+			f.startBackup().end(3)
+			f.round()
+			f.want("1 new alarm")
+			run := f.overrun()
+			run.lock().Period.Now = time.Now().Add(-70 * time.Minute)
+			f.must(f.check(0, status.Report{Locks: f.jobs.locks}.Check(suggest)))
+			f.want()
+			run.end(4)
+			f.startBackup()
+			f.round()
+			contains(f.t, f.want("1 new alarm"), "exit code 4")
+		},
+		"the run succeeds after repeated failures": func(f *fleet) {
+			for range 2 {
+				f.run("sync", "*/10 * * * *", 3)
+				f.pass(2*pause, nil)
+			}
+			period, err := calendar.Cron("*/10 * * * *", time.UTC, 10*time.Minute)
+			f.must(err)
+			run := f.askTimed("sync", period, time.Minute).start()
+			f.pass(2*pause, nil)
+			f.want("1 new alarm", "1 new alarm")
+			run.end(0)
+			f.round()
+			f.want()
+		},
 		"the next run has started before the next check": func(f *fleet) {
 			f.overrun().end(0)
 			f.askTimed("backup", calendar.Every(time.Hour), time.Hour).start()

@@ -10,6 +10,13 @@ import (
 	"github.com/dlock/dlock/cmd/internal/show/status"
 )
 
+// Watch says whether a check would see a run start when it is due.
+type Watch struct {
+	Possible bool
+	Certain  bool   // the check's own variables agree with the line's, and it could read the line's backend file
+	Setup    string // the line's side of that comparison, which tells an edited line from a check in another shell
+}
+
 // expect adds a job to Report.Expected, unless there is any doubt about its lock or about when it starts.
 func (c *checker) expect(l line, j job, v Variables) {
 	if c.Watches == nil || c.mayReadProfile(l) {
@@ -20,9 +27,10 @@ func (c *checker) expect(l line, j job, v Variables) {
 	if !knownName || randomDelay || !j.startsOnTime() {
 		return
 	}
-	if c.Watches(j.Run, v, c.inherited) {
+	if watch := c.Watches(j.Run, v, c.inherited); watch.Possible {
 		c.Expected = append(c.Expected, status.CronLine{
 			Name: j.Name, Label: j.at.lock, Subject: j.subject(), Position: j.at.Position(), Schedule: l.schedule, Period: j.Period,
+			Setup: watch.Setup, Unsure: !watch.Certain,
 		})
 	}
 }

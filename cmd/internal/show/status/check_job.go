@@ -22,6 +22,7 @@ func (r Report) jobFinding(s backend.Status, job schedule.Health, suggest Sugges
 	f := Finding{
 		Lock: s.Name, Kind: result.kind(), Subject: job.Period, Ago: job.Events[0].Ago,
 		Hints: r.hints(s, job, suggest), Log: describeLog(job.Log),
+		LatestFailed: job.Failed() && !mayRunTooLong(job),
 	}
 	if job.Overdue {
 		f.Ago = -job.In

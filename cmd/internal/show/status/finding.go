@@ -43,6 +43,8 @@ type Finding struct {
 	Mistake  string        // of --lint: a rule, a blank, and a lock or a schedule. Lock is then FILE:LINE
 	Hints    Hints
 	Log      []string // indented lines about the output of the failed run
+
+	LatestFailed bool // the job has failed, and no run since then can have been reported as too long
 }
 
 // Hints say what to do about a finding. Those that do not apply are empty.

@@ -3,7 +3,6 @@ package status
 import (
 	"slices"
 
-	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/internal/calendar"
 	"github.com/dlock/dlock/internal/locks/schedule"
 )
@@ -15,7 +14,8 @@ type Linted struct {
 	Partial bool      // a crontab could not be read
 
 	Expected      []CronLine
-	StartsUnknown bool // the check can't tell which jobs have never started
+	StartsUnknown bool     // the check can't tell which jobs have never started
+	Undecided     []string // the subjects of single jobs for which it can't tell
 }
 
 // CronLine is a line that should start a --cron job on the check's lock service.
@@ -26,6 +26,8 @@ type CronLine struct {
 	Position string // FILE:LINE
 	Schedule string // cron's own times
 	Period   calendar.Period
+	Setup    string // see lint.Watch
+	Unsure   bool   // this check can't tell whether the job has started, though another one may
 }
 
 // Describe returns a text such as "report: STATE (cron 0 2 * * *)".
@@ -45,27 +47,25 @@ func (c Checked) With(l Linted) Checked {
 }
 
 // NotStarted returns the expected lines whose lock has neither a finding nor any periodic job. r is the check's first look.
-// It reports false if the service has failed to answer for one of those locks.
-func (c Checked) NotStarted(r Report) (lines []CronLine, certain bool) {
+// A line whose lock can't be read is returned as Unsure.
+func (c Checked) NotStarted(r Report) (lines []CronLine) {
 	if len(c.Linted.Expected) == 0 {
-		return nil, true
+		return nil
 	}
-	known, failures := map[string]bool{}, map[string]error{}
+	known, unreadable := map[string]bool{}, map[string]bool{}
 	for _, s := range r.Locks {
 		jobs, err := schedule.Jobs(s)
-		known[s.Name] = len(jobs) > 0 || err != nil || s.Err != nil
-		failures[s.Name] = s.Err
+		known[s.Name] = len(jobs) > 0
+		unreadable[s.Name] = err != nil || s.Err != nil
 	}
 	for _, f := range c.Findings {
 		known[f.Lock] = true
 	}
 	for _, line := range c.Linted.Expected {
-		if backend.Retryable(failures[line.Name]) {
-			return nil, false
-		}
-		if !known[line.Name] {
+		line.Unsure = line.Unsure || unreadable[line.Name]
+		if unreadable[line.Name] || !known[line.Name] {
 			lines = append(lines, line)
 		}
 	}
-	return lines, true
+	return lines
 }

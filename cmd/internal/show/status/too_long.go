@@ -14,6 +14,11 @@ func runsTooLong(s backend.Status, job schedule.Health) bool {
 	return job.WarnAfter > 0 && job.Last.Ago > job.WarnAfter && slices.ContainsFunc(s.Holders, seemsToRun)
 }
 
+// mayRunTooLong reports whether another check may have found the current run too long. It allows for a clock that is far behind.
+func mayRunTooLong(job schedule.Health) bool {
+	return job.WarnAfter > 0 && job.Last.Ago > job.WarnAfter/2
+}
+
 // seemsToRun is false for a lock that outlasts its command, as it does with --min-hold or after a crash.
 func seemsToRun(h backend.Holder) bool {
 	return !h.Owner.MinHold && !isAbandoned(h) && notRenewedFor(h) == 0
