@@ -18,6 +18,7 @@ import (
 // same host. Up to 0.9.0, a check reads the same crontab without finding that a job has never started.
 func TestNeverStartedAlarmDoesNotFlap(t *testing.T) {
 	t.Parallel()
+	integration.NeedsNamespaces(t)
 	integration.NeedsRoot(t)
 	old := today
 	if list := releases(t); list[len(list)-1].inHistory() {
