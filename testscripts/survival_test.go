@@ -96,9 +96,10 @@ func (s *survival) report(service string) {
 
 // survival measures one service.
 type survival struct {
-	t     *testing.T
-	url   string
-	names atomic.Int32
+	t       *testing.T
+	url     string
+	names   atomic.Int32
+	program string // the dlock that is being measured
 
 	// reroute returns the URL that reaches each server at the address that via returns. It is nil if url has the addresses.
 	reroute func(via func(server string) string) string
@@ -106,27 +107,35 @@ type survival struct {
 
 // measure returns the rows of this service.
 func (s *survival) measure(service string, hasLease bool) string {
-	var (
-		crashes    sync.WaitGroup
-		own, other time.Duration
-		outages    = "| | |"
-	)
-	name, rival := s.rival(service)
-	if *measureSurvival {
-		crashes.Go(func() { own = s.afterKill(s.run(s.url)) })
-		if rival != nil {
-			crashes.Go(func() { other = s.afterKill(rival) })
-		}
+	var crash sync.WaitGroup
+	var rivalRow string
+	if name, rival := s.rival(service); rival != nil && *measureSurvival {
+		crash.Go(func() {
+			rivalRow = fmt.Sprintf("| %s | %s | | | | %.2f |\n", service, name, s.afterKill(rival).Seconds())
+		})
 	}
+	rows := fmt.Sprintf("| %s | dlock run %s |\n", service, s.measureProgram(filepath.Join(binDir, "dlock"), hasLease))
+	if *speedAgainst != "" {
+		rows += fmt.Sprintf("| %s | other dlock run %s |\n", service, s.measureProgram(*speedAgainst, hasLease))
+	}
+	crash.Wait()
+	return rows + rivalRow
+}
+
+// measureProgram returns the figures of one dlock.
+func (s *survival) measureProgram(program string, hasLease bool) string {
+	s.program = program
+	var crash sync.WaitGroup
+	var afterKill time.Duration
+	if *measureSurvival {
+		crash.Go(func() { afterKill = s.afterKill(s.run(s.url)) })
+	}
+	outages := "| | |"
 	if hasLease {
 		outages = s.outages()
 	}
-	crashes.Wait()
-	rows := fmt.Sprintf("| %s | dlock run %s | %.2f |\n", service, outages, own.Seconds())
-	if rival != nil {
-		rows += fmt.Sprintf("| %s | %s | | | | %.2f |\n", service, name, other.Seconds())
-	}
-	return rows
+	crash.Wait()
+	return fmt.Sprintf("%s | %.2f", outages, afterKill.Seconds())
 }
 
 // rival returns the service's own tool, or nil.
@@ -142,7 +151,7 @@ func (s *survival) rival(service string) (string, wrapper) {
 
 // run returns a dlock run with a new lock.
 func (s *survival) run(url string) wrapper {
-	return wrapper{filepath.Join(binDir, "dlock"), "run", "-b", url, fmt.Sprint("j", s.names.Add(1)), "--"}
+	return wrapper{s.program, "run", "-b", url, fmt.Sprint("j", s.names.Add(1)), "--"}
 }
 
 // afterKill returns the time from kill -9 of a holder to the start of its waiter's command.
