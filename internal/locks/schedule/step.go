@@ -112,35 +112,6 @@ func (s *Step) End(ctx context.Context) error {
 	})
 }
 
-var errNeverStored = errors.New("the step was never stored")
-
-// Withdraw is End for a step whose command has not started, often because the service refuses writes. It keeps trying until ctx
-// ends only if the step may be in the record. Otherwise its write merely makes a delayed one of Begin fail, which is worth
-// no more than StepBudget.
-func (s *Step) Withdraw(ctx context.Context) error {
-	s.writing.Lock()
-	defer s.writing.Unlock()
-	if !s.writes.mayHaveWritten {
-		return nil
-	}
-	var missingSince time.Time
-	err := s.steps.update(ctx, nil, backend.MaxTTL, func(rec *record) error {
-		switch {
-		case s.isIn(*rec):
-			s.removeFrom(rec)
-		case missingSince.IsZero():
-			missingSince = time.Now()
-		case time.Since(missingSince) >= StepBudget:
-			return errNeverStored
-		}
-		return nil
-	})
-	if errors.Is(err, errNeverStored) {
-		return nil
-	}
-	return err
-}
-
 func (s *Step) removeFrom(rec *record) {
 	rec.Steps = slices.DeleteFunc(rec.Steps, func(e step) bool { return e == s.entry })
 	if s.isCounted(*rec) {
