@@ -105,6 +105,34 @@ func TestBusyTestLockGetsAPromptVerdict(t *testing.T) {
 	})
 }
 
+// silentAfterBusy finds the lock busy, and then stops answering. Its waiter doesn't notice that.
+type silentAfterBusy struct {
+	backend.Backend
+	silent bool
+}
+
+func (s *silentAfterBusy) Acquire(ctx context.Context, req backend.Request) (backend.Hold, error) {
+	s.silent = true
+	_ = req.Waiting(backend.Wait{})
+	<-ctx.Done()
+	return nil, context.Cause(ctx)
+}
+
+func (s *silentAfterBusy) Inspect(ctx context.Context, names ...string) ([]backend.Status, error) {
+	if !s.silent {
+		return s.Backend.Inspect(ctx, names...)
+	}
+	<-ctx.Done()
+	return nil, backend.NetworkError("silent-db", ctx.Err())
+}
+
+func TestOutageIsNotReportedAsABusyTestLock(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		checks := Examine(t.Context(), &silentAfterBusy{Backend: new(memorytest.Server).Open("")}, jobs)
+		wantCheck(t, checks, "take", backend.Fail, "silent-db")
+	})
+}
+
 type withoutCredentials struct{ backend.Backend }
 
 func (withoutCredentials) Inspect(context.Context, ...string) ([]backend.Status, error) {

@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -48,9 +49,9 @@ func (d *doctor) try(ctx context.Context) (backend.Lease, bool) {
 }
 
 func (d *doctor) take(ctx context.Context) (backend.Hold, error) {
-	ctx, giveUp := context.WithCancelCause(ctx)
+	waitCtx, giveUp := context.WithCancelCause(ctx)
 	defer giveUp(nil)
-	brief, cancel := retry.WithBudget(ctx, acquireLimit)
+	brief, cancel := retry.WithBudget(waitCtx, acquireLimit)
 	defer cancel()
 	req := d.request()
 	req.NoWait = d.lock != probeName
@@ -68,9 +69,19 @@ func (d *doctor) take(ctx context.Context) (backend.Hold, error) {
 	}
 	hold, err := d.b.Acquire(brief, req)
 	if stillBusy != nil && errors.Is(err, context.DeadlineExceeded) {
-		return nil, stillBusy
+		return nil, cmp.Or(d.currentOutage(ctx), stillBusy)
 	}
 	return hold, err
+}
+
+// currentOutage returns an error if the service has stopped working. To a waiter, silence can look just like a busy lock.
+func (d *doctor) currentOutage(ctx context.Context) error {
+	ctx, cancel := retry.WithTimeout(ctx, retry.LongTimeout+d.b.Limits().Connect)
+	defer cancel()
+	if _, err := d.b.Inspect(ctx, d.lock); backend.Retryable(err) {
+		return err
+	}
+	return nil
 }
 
 // busyTestLock returns the error for a wait for the test lock that has timed out.
