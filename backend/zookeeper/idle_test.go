@@ -125,6 +125,14 @@ func TestIdleSessions(t *testing.T) {
 		}
 	})
 
+	t.Run("a failed dial closes them", func(t *testing.T) {
+		first := openAging(t, server.Addr()).leaveIdle()
+		link := relay.New(t, server.Addr())
+		link.Refuse()
+		go openAging(t, link.Addr()).Inspect(t.Context(), "j")
+		backendtest.Eventually(t, "the end of the idle session", first.hasEnded)
+	})
+
 	t.Run("a refused connection closes them", func(t *testing.T) {
 		server.Restart("maxClientCnxns=2")
 		for range 3 {
