@@ -29,6 +29,9 @@ type acquisition struct {
 	obstacle  *obstacle // what Wait waits for; nil unless a try with this session found the lock busy
 	maybeHeld bool      // a request has taken the lock, or may have done so
 
+	triedMark bool        // startAndMark has been called
+	mark      *api.KVPair // the waiting key as this request last created it, or nil
+
 	memory  queued.Ahead
 	before  []*entry // those that memory knows, in the order of the queue
 	created uint64   // index that created our latest entry as a waiter, or 0
@@ -64,7 +67,8 @@ func (a *acquisition) try(ctx context.Context) (*hold, error) {
 	var mark *api.KVPair
 	var err error
 	switch {
-	case a.session == nil && a.created == 0:
+	case !a.triedMark: // only once, because the mark may take the last connection that the agent allows
+		a.triedMark = true
 		mark, err = a.startAndMark(ctx)
 	case a.session == nil:
 		err = a.start(ctx)
@@ -159,7 +163,8 @@ func (a *acquisition) takeTurn(ctx context.Context, v *view) (*hold, error) {
 		return nil, a.memory.Busy()
 	}
 	if own == nil && v.lock == nil && v.waiting == nil { // nothing would reveal another holder, see lockdelay.go
-		_, err := a.markFree(ctx)
+		mark, err := a.markFree(ctx)
+		a.mark = mark
 		return nil, cmp.Or(err, errChanged)
 	}
 	in := a.holderInfo()
@@ -204,8 +209,12 @@ func (a *acquisition) Withdraw(ctx context.Context) {
 	if a.maybeHeld {
 		_ = contend.Undo(ctx, a.releaseIfHeld)
 	}
-	if a.session != nil {
-		_ = contend.Undo(ctx, func(ctx context.Context) error { return a.b.tryDestroySession(ctx, a.session.id) })
+	if a.session == nil {
+		return
+	}
+	err := contend.Undo(ctx, func(ctx context.Context) error { return a.b.tryDestroySession(ctx, a.session.id) })
+	if err == nil {
+		a.unmark(ctx)
 	}
 }
 

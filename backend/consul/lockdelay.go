@@ -6,6 +6,7 @@ import (
 	"github.com/hashicorp/consul/api"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 // Consul tests the lock-delay when a transaction arrives, but its conditions only when it commits. If the holder's session
@@ -44,12 +45,23 @@ func (a *acquisition) startAndMark(ctx context.Context) (*api.KVPair, error) {
 	if backend.Retryable(err) { // the next try can use the key
 		return nil, err
 	}
-	mark := <-marks
-	if err != nil && mark != nil {
-		_, _ = a.b.txn(ctx, removeMark(mark)...) // otherwise the next holder removes it
+	a.mark = <-marks
+	if err != nil {
+		a.unmark(ctx)
 		return nil, err
 	}
-	return mark, err
+	return a.mark, nil
+}
+
+// unmark deletes the waiting key if this request created it and nobody has come since. It tries only once, because
+// the next holder removes the key anyway.
+func (a *acquisition) unmark(ctx context.Context) {
+	if a.mark == nil {
+		return
+	}
+	ctx, cancel := retry.WithTimeout(ctx, retry.ShortTimeout)
+	defer cancel()
+	_, _ = a.b.txn(ctx, removeMark(a.mark)...)
 }
 
 // stillFree returns the operations with which this request may lock the missing key without reading the lock, or nil.

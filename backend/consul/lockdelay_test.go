@@ -14,6 +14,7 @@ import (
 	"net/http/httputil"
 	"net/url"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -173,6 +174,45 @@ func TestNoTakeSlipsPastTheLockDelay(t *testing.T) {
 		}
 		apply(t, w.client, &api.KVTxnOp{Verb: api.KVSet, Key: w.lockKey(), Flags: api.SemaphoreFlagValue, Value: []byte(`{"Limit":2}`)})
 		backendtest.MustBeBusy(t, near, backendtest.Request(w.name, slots))
+	})
+
+	t.Run("a start that gives up removes its mark, unless a waiter has joined", func(t *testing.T) {
+		for waiters := range 2 {
+			w := newWindow(t, exclusive)
+			w.passed.Store(true)
+			key := "x.dlock/" + w.name + "/waiting"
+			far := newGateway(t, server, func(out http.ResponseWriter, r *http.Request, ops api.TxnOps) bool {
+				if waiters > 0 && strings.Contains(r.URL.Path, "/session/destroy") {
+					apply(t, w.client, &api.KVTxnOp{Verb: api.KVSet, Key: key, Value: []byte("waiter")})
+				}
+				return w.answered(out, r, ops)
+			})
+			backendtest.MustBeBusy(t, far, backendtest.Request(w.name, exclusive))
+			backendtest.Eventually(t, "the key is only left for a waiter", func() bool {
+				keys, _, err := w.client.KV().List(key, nil)
+				return err == nil && len(keys) == waiters
+			})
+		}
+	})
+
+	t.Run("a repeated request for a session is sent alone", func(t *testing.T) {
+		const refusals = 3
+		var sessions, marks atomic.Int32
+		far := newGateway(t, server, func(out http.ResponseWriter, r *http.Request, ops api.TxnOps) bool {
+			if slices.ContainsFunc(ops, func(o *api.TxnOp) bool { return o.KV.Verb == api.KVCAS }) {
+				marks.Add(1)
+			}
+			if r.URL.Path != "/v1/session/create" || sessions.Add(1) > refusals {
+				return false
+			}
+			backendtest.Poll(backendtest.Patience, func() bool { return marks.Load() > 0 })
+			out.WriteHeader(http.StatusTooManyRequests)
+			return true
+		})
+		backendtest.MustRelease(t, backendtest.MustAcquire(t, far, backendtest.Request(uuid.NewString(), exclusive)))
+		if n := marks.Load(); n > 2 { // the first one may have been canceled
+			t.Errorf("the lock was marked %d times", n)
+		}
 	})
 
 	t.Run("a start needs no further round trip, and keeps one connection", func(t *testing.T) {
