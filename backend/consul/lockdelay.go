@@ -56,7 +56,7 @@ func (a *acquisition) startAndMark(ctx context.Context) (*api.KVPair, error) {
 // unmark deletes the waiting key if this request created it and nobody has come since. It tries only once, because
 // the next holder removes the key anyway.
 func (a *acquisition) unmark(ctx context.Context) {
-	if a.mark == nil {
+	if a.mark == nil || a.created != 0 { // joining the queue overwrites the mark
 		return
 	}
 	ctx, cancel := retry.WithTimeout(ctx, retry.ShortTimeout)
