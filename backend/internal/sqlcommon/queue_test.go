@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/dlock/dlock/backend"
@@ -131,4 +132,30 @@ func TestOnlyUsefulAnswersExtendTheWait(t *testing.T) {
 			})
 		})
 	}
+}
+
+// An attempt that begins just as another one succeeds still has the deadline of the old lease.
+func TestRenewalDoesNotRelyOnAnOutdatedOneInTheQueue(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		db := newDatabase(t, 500*time.Millisecond)
+		for range 20 * holderRequests { // these keep the queue ten seconds long
+			go func() {
+				for db.statement(t.Context()) == nil {
+				}
+			}()
+		}
+		lock := &row{db: db}
+		renewWithin := func(d time.Duration) error {
+			ctx, cancel := context.WithTimeout(t.Context(), d)
+			defer cancel()
+			_, err := lock.Renew(ctx)
+			return err
+		}
+		synctest.Wait()
+		go renewWithin(8 * time.Second)
+		synctest.Wait()
+		if err := renewWithin(15 * time.Second); err != nil {
+			t.Error(err)
+		}
+	})
 }

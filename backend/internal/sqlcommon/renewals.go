@@ -22,12 +22,13 @@ type Renewals struct {
 
 // renewal is one call of Renew.
 type renewal struct {
-	started chan struct{} // closed when it has left the queue of the Limiter, and began is set
-	began   boottime.Instant
-	silent  chan struct{} // closed when an answer is overdue
-	ended   chan struct{} // closed when lease and err are set
-	lease   backend.Lease
-	err     error
+	deadline time.Time     // zero if there is none
+	started  chan struct{} // closed when it has left the queue of the Limiter, and began is set
+	began    boottime.Instant
+	silent   chan struct{} // closed when an answer is overdue
+	ended    chan struct{} // closed when lease and err are set
+	lease    backend.Lease
+	err      error
 }
 
 // Renew renews a lease on a connection that was opened after openedAfter, which is zero if any connection will do.
@@ -38,6 +39,7 @@ type Renew func(ctx context.Context, openedAfter boottime.Instant) (backend.Leas
 // While an earlier renewal hangs, all older connections may be dead.
 func (r *Renewals) Do(ctx context.Context, address string, limiter *Limiter, renew Renew) (backend.Lease, error) {
 	own := &renewal{started: make(chan struct{}), silent: make(chan struct{}), ended: make(chan struct{})}
+	own.deadline, _ = ctx.Deadline()
 	var impatient <-chan time.Time
 	var hanging *renewal
 	for earlier := r.begin(own, nil); earlier != nil; earlier = r.begin(own, hanging) {
@@ -50,8 +52,8 @@ func (r *Renewals) Do(ctx context.Context, address string, limiter *Limiter, ren
 		case <-ctx.Done():
 			return backend.Lease{}, backend.NetworkError(address, ctx.Err())
 		}
-		if deadline, ok := ctx.Deadline(); ok && impatient == nil {
-			impatient = time.After(time.Until(deadline) / 3)
+		if !own.deadline.IsZero() && impatient == nil {
+			impatient = time.After(time.Until(own.deadline) / 3)
 		}
 		select {
 		case <-earlier.ended:
@@ -84,11 +86,22 @@ func (own *renewal) run(ctx context.Context, openedAfter boottime.Instant, renew
 	return err
 }
 
+// mayOutwait reports whether earlier is still queued with the deadline of an older lease. If it gave up there, own would have to
+// start at the back, so it needs a place of its own. The deadlines for one lease differ only slightly.
+func (own *renewal) mayOutwait(earlier *renewal) bool {
+	select {
+	case <-earlier.started:
+		return false
+	default:
+		return !earlier.deadline.IsZero() && own.deadline.Sub(earlier.deadline) > answerGap
+	}
+}
+
 // begin makes own the newest renewal and returns nil, or returns the one to wait for. It doesn't wait for hanging.
 func (r *Renewals) begin(own, hanging *renewal) (earlier *renewal) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.newest != nil && r.newest != hanging {
+	if r.newest != nil && r.newest != hanging && !own.mayOutwait(r.newest) {
 		return r.newest
 	}
 	r.newest = own
