@@ -18,6 +18,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+
+	"github.com/dlock/dlock/internal/integration"
 )
 
 // TestNotifyRecipes runs each line of the manual with --notify while its receiver refuses, while it redirects, and then
@@ -29,6 +31,9 @@ func TestNotifyRecipes(t *testing.T) {
 		t.Fatalf("only %d recipes", len(lines))
 	}
 	for i, line := range lines {
+		if !integration.All && needsPython.MatchString(line[1]) {
+			continue
+		}
 		t.Run(strconv.Itoa(i+1), func(t *testing.T) {
 			t.Parallel()
 			dir, r := t.TempDir(), startReceivers(t)
