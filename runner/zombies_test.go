@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"sync"
 	"testing"
 	"time"
 
@@ -60,9 +61,23 @@ func eachView(t *testing.T, test func(t *testing.T, wrapper []string)) {
 			t.Parallel()
 			if mount != usual {
 				needsLinux(t, "pidfds")
+				awaitTurnToSearch(t)
 			}
 			test(t, []string{"unshare", "--mount", "sh", "-c", mount + ` && exec "$@"`, "sh", "setpriv", "--bounding-set=-kill,-sys_ptrace"})
 		})
+	}
+}
+
+var longSearch sync.Mutex
+
+// awaitTurnToSearch lets only one test at a time search for hidden members if there are millions of PIDs, as under systemd.
+// Each search then keeps a CPU busy for seconds.
+func awaitTurnToSearch(t *testing.T) {
+	var pids int
+	limit, _ := os.ReadFile("/proc/sys/kernel/pid_max")
+	if _, err := fmt.Sscan(string(limit), &pids); err != nil || pids >= 1<<20 {
+		longSearch.Lock()
+		t.Cleanup(longSearch.Unlock)
 	}
 }
 
