@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -46,16 +46,21 @@ func (r *run) beginWithoutInit(wrapper []string) (own, guard proc.Process) {
 	return own, guard
 }
 
-// eachView runs a test as root with each kind of /proc. Behind the wrapper, root may not signal other users. The empty
-// /proc keeps pid_max, which shortens the search for members.
+// eachView runs a test as root with each kind of /proc. Behind the wrapper, root may not signal other users. The search
+// for hidden members tries every PID, so those views show a pid_max that is only a little above the PIDs in use.
 func eachView(t *testing.T, test func(t *testing.T, wrapper []string)) {
 	integration.NeedsRoot(t)
 	integration.NeedsNamespaces(t)
-	const usual = "true"
+	const (
+		usual     = "true"
+		pidMax    = "/proc/sys/kernel/pid_max"
+		countPIDs = "max=$(cat " + pidMax + ") && n=$(($$ + 32768 < max ? $$ + 32768 : max))"
+	)
 	for name, mount := range map[string]string{
 		"with proc":    usual,
-		"without proc": "n=$(cat /proc/sys/kernel/pid_max) && mount -t tmpfs none /proc && mkdir -p /proc/sys/kernel && echo $n >/proc/sys/kernel/pid_max",
-		"hidepid":      "mount -t proc -o hidepid=invisible,gid=4242 proc /proc",
+		"without proc": countPIDs + " && mount -t tmpfs none /proc && mkdir -p /proc/sys/kernel && echo $n >" + pidMax,
+		"hidepid": countPIDs + " && mount -t proc -o hidepid=invisible,gid=4242 proc /proc" +
+			` && f=$(mktemp) && echo $n >"$f" && mount --bind "$f" ` + pidMax + ` && rm "$f"`,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -70,12 +75,10 @@ func eachView(t *testing.T, test func(t *testing.T, wrapper []string)) {
 
 var longSearch sync.Mutex
 
-// awaitTurnToSearch lets only one test at a time search for hidden members if there are millions of PIDs, as under systemd.
-// Each search then keeps a CPU busy for seconds.
+// awaitTurnToSearch lets only one test at a time search for hidden members if the host's PIDs are already high, because
+// each search then keeps a CPU busy for seconds.
 func awaitTurnToSearch(t *testing.T) {
-	var pids int
-	limit, _ := os.ReadFile("/proc/sys/kernel/pid_max")
-	if _, err := fmt.Sscan(string(limit), &pids); err != nil || pids >= 1<<20 {
+	if os.Getpid() > 1<<18 {
 		longSearch.Lock()
 		t.Cleanup(longSearch.Unlock)
 	}
