@@ -186,7 +186,7 @@ func (r *cronRun) place(s settings) (place string, perUser bool) {
 	service, namespace := s.lookup("backend"), s.lookup("namespace")
 	perUser = service.by == notGiven
 	if file := s.lookup("backend-file"); file.by > service.by {
-		if !filepath.IsAbs(file.value) || strings.HasPrefix(file.value, "/dev/") { // it depends on a cd or a redirection
+		if !filepath.IsAbs(file.value) || target.IsDescriptor(file.value) { // it depends on a cd or a redirection
 			return "", false
 		}
 		service, perUser = file, false

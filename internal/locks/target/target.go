@@ -70,13 +70,21 @@ func FromFile(path string) (Target, error) {
 
 // IsStream reports whether a file can be read only once, or only by this process.
 func IsStream(path string) bool {
+	if IsDescriptor(path) {
+		return true
+	}
+	info, err := os.Stat(path)
+	return err == nil && !info.Mode().IsRegular()
+}
+
+// IsDescriptor reports whether a path means another file in each process, as /dev/stdin does.
+func IsDescriptor(path string) bool {
 	for _, descriptors := range []string{"/dev/stdin", "/dev/fd/", "/proc/self/"} {
 		if strings.HasPrefix(path, descriptors) {
 			return true
 		}
 	}
-	info, err := os.Stat(path)
-	return err == nil && !info.Mode().IsRegular()
+	return false
 }
 
 // Reread returns the target with the URL that its file has now.
