@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
+	"errors"
 	"strings"
 	"time"
 
@@ -49,10 +50,20 @@ func LoadAlarms(ctx context.Context, store backend.PeriodStore, name string) (Al
 	return Alarms{rec.Alarms, stored.Now, stored}, err
 }
 
+var errAlarmsChanged = errors.New("the record of delivered alarms has changed")
+
 // RewriteAlarms stores the very bytes that LoadAlarms has read, with a single try. SwapAlarms compares texts and not
-// versions, so no other check takes this for a change. A conflict is no error: it also shows that the service accepts writes.
+// versions, so no other check takes this for a change. A conflict also shows that the service accepts writes, so it's only
+// an error if the text differs. That needs no second writer: on Redlock, a killed check's last write can be read and then undone.
 func RewriteAlarms(ctx context.Context, store backend.PeriodStore, name string, read Alarms) error {
-	_, err := store.SwapPeriod(ctx, name, read.whole, read.whole.Text, AlarmLifetime)
+	swapped, err := store.SwapPeriod(ctx, name, read.whole, read.whole.Text, AlarmLifetime)
+	if swapped || err != nil {
+		return err
+	}
+	current, err := LoadAlarms(ctx, store, name)
+	if err == nil && !bytes.Equal(current.Text, read.Text) {
+		return errAlarmsChanged
+	}
 	return err
 }
 
