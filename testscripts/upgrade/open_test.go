@@ -101,7 +101,7 @@ func useLock(h host, l lock, fence uint64) {
 	if l.Name == "sequence" {
 		h.want(lost, "run", "--sequence=41", l.Name, "true")
 	}
-	isJob := l.Name == "once-per" || l.Name == "cron"
+	isJob := l.Name == "once-per" || l.Name == "cron" || l.Name == "warn-after"
 	if isJob && h.want(0, "run", "--once-per", sampleTTL.String(), l.Name, "echo", "ran") != "" {
 		h.t.Error("the job ran twice in its period")
 	}

@@ -79,6 +79,9 @@ func recordSample(t *testing.T, s service, r release, path string) {
 		old.want(3, "run", "--once-per", sampleTTL.String(), "--log", log, "logged", "-c", "echo "+sampleLogLine+"; exit 3")
 		names = append(names, "sequence", "logged")
 	}
+	if old.accepts("run", "--once-per", sampleTTL.String(), "--warn-after=1h", "warn-after", "true") {
+		names = append(names, "warn-after")
+	}
 	old.accepts(sampleCheck...)
 	if r.number >= 8 && !strings.Contains(old.shell(sampleLintCheck), "no-such-flag") { // 0.8.0 brought --lint
 		t.Fatal("the check sent no alarm about the crontab")
