@@ -42,7 +42,7 @@ func tripCommands(due time.Time) []tripCommand {
 	}
 }
 
-// BenchmarkRoundTrips counts the sequential round trips of a few commands, and prints a table of docs/measurements.md.
+// BenchmarkRoundTrips counts the sequential round trips of a few commands, and prints a table of docs/development/performance.md.
 // "make speed-round-trips" runs it. The rounds mostly wait, so those of all services overlap.
 func BenchmarkRoundTrips(b *testing.B) {
 	var rows []*tripRow
