@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"strings"
@@ -14,24 +15,30 @@ import (
 // synopsis returns the part of a command's reference page that comes before the examples.
 func synopsis(c *cobra.Command) string {
 	forms := strings.ReplaceAll(c.UseLine(), "\n  ", "\n")
-	return fmt.Sprintf("# %s\n\n%s.\n\n%s\n", c.CommandPath(), c.Short, textBlock(forms))
+	summary, _ := splitDescription(c)
+	return fmt.Sprintf("# %s\n\n%s\n%s\n", c.CommandPath(), helpAsMarkdown(c.Root(), summary), textBlock(forms))
+}
+
+// splitDescription separates the first paragraph of a command's description, which opens its page, from the rest.
+func splitDescription(c *cobra.Command) (summary, rest string) {
+	about, _ := splitHelp(c)
+	summary, rest, _ = strings.Cut(strings.TrimSpace(about), "\n\n")
+	return cmp.Or(summary, c.Short+"."), rest
 }
 
 // details returns the part that follows the examples: the command's help, and the notes on its rare flags.
 func details(c *cobra.Command) string {
 	var parts []string
-	about, exitCodes := splitHelp(c)
-	if about != "" {
-		parts = append(parts, "## Description\n", helpAsMarkdown(c.Root(), about))
+	if _, rest := splitDescription(c); rest != "" {
+		parts = append(parts, "## Description\n", helpAsMarkdown(c.Root(), rest))
 	}
 	if c.HasAvailableLocalFlags() {
 		parts = append(parts, "## Flags\n", flagTable(c.LocalFlags()))
-		if !c.DisableFlagParsing { // dlock flock parses its own flags, and has no global ones
-			parts = append(parts, "You can also use the [global flags](global-flags.md), such as `--backend` and `--quiet`.\n")
+		if c.DisableFlagParsing { // dlock flock parses its own flags, and has no global ones
+			parts = append(parts, "See also the [exit codes](exit-codes.md#dlock-flock).\n")
+		} else {
+			parts = append(parts, "See also the [global flags](global-flags.md), such as `--backend`, and the [exit codes](exit-codes.md).\n")
 		}
-	}
-	if exitCodes != "" {
-		parts = append(parts, "## Exit codes\n", textBlock(unindent(exitCodes))+"\n")
 	}
 	if notes := flagNotes(c); notes != "" {
 		parts = append(parts, strings.ReplaceAll(notes, "#### ", "## "))

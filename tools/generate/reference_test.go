@@ -81,6 +81,18 @@ func TestEveryCommandHasAPageWithAnExample(t *testing.T) {
 	}
 }
 
+func TestPageDescribesItsCommandOnce(t *testing.T) {
+	for name, summary := range map[string]string{
+		"doctor":  "Check your setup and suggest fixes.",
+		"version": "Print the version.",
+	} {
+		c := commandOrRoot(name)
+		if !strings.Contains(synopsis(c), summary) || strings.Contains(details(c), summary) {
+			t.Errorf("want %q only at the top:\n%s%s", summary, synopsis(c), details(c))
+		}
+	}
+}
+
 func TestHelpAsMarkdown(t *testing.T) {
 	for help, want := range map[string]string{
 		"With -c, a hand-over runs $SHELL.": "With `-c`, a hand-over runs `$SHELL`.\n",
