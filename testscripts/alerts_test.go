@@ -25,12 +25,12 @@ func TestAlerts(t *testing.T) {
 		want   []string
 	}{
 		"healthy":         {job + " true; dlock run nightly false || :", time.Hour, nil},
-		"readers hide it": {job + " false || :; dlock run -s nightly true; dlock run --also nightly deploy true", time.Hour, []string{"JobFailedOrCrashed", "NoSuccessFor26Hours"}},
-		"crashed":         {job + " -c 'kill -9 $PPID' || :; dlock run nightly true", time.Hour, []string{"JobFailedOrCrashed", "NoSuccessFor26Hours"}},
-		"old success":     {job + " true", 27 * time.Hour, []string{"NoSuccessFor26Hours"}},
+		"readers hide it": {job + " false || :; dlock run -s nightly true; dlock run --also nightly deploy true", time.Hour, []string{"JobFailedOrCrashed", "NoSuccessOnRecord"}},
+		"crashed":         {job + " -c 'kill -9 $PPID' || :; dlock run nightly true", time.Hour, []string{"JobFailedOrCrashed", "NoSuccessOnRecord"}},
+		"a weekend":       {job + " true", 72 * time.Hour, nil},
 		"missed":          {job + " true; dlock run --once-per 0.1s other true; while dlock inspect --check; do :; done", time.Hour, []string{"JobMissed"}},
 		"short outage":    {"export DLOCK_BACKEND=file://$PWD/rules.yml", 2 * time.Minute, nil},
-		"service down":    {"export DLOCK_BACKEND=file://$PWD/rules.yml", time.Hour, []string{"LockServiceDown", "NoSuccessFor26Hours"}},
+		"service down":    {"export DLOCK_BACKEND=file://$PWD/rules.yml", time.Hour, []string{"LockServiceDown", "NoSuccessOnRecord"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

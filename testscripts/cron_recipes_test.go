@@ -44,12 +44,12 @@ func TestAlarmOfTheReadme(t *testing.T) {
 // TestMisleadingExitCodes runs each remedy of the table in cron.md with a healthy job, and with a broken one.
 func TestMisleadingExitCodes(t *testing.T) {
 	t.Parallel()
-	remedies := regexp.MustCompile("(?m)^\\| `(?:job|cronic|rsync) .*\\| `(-[-c] [^`]*)`").FindAllStringSubmatch(read(t, "../docs/cron.md"), -1)
+	remedies := regexp.MustCompile("(?m)^\\| `(?:job|TEST|cronic|rsync) .*\\| `(-[-c] [^`]*)`").FindAllStringSubmatch(read(t, "../docs/cron.md"), -1)
 	if len(remedies) < 4 {
 		t.Fatalf("only %d remedies", len(remedies))
 	}
 	dir := standInsThatRun(t, `echo NOISE; exit "$CODE"`)
-	paste(t, dir, dir, "ln -s backup job")
+	paste(t, dir, dir, `ln -s backup job; printf '#!/bin/sh\n[ "$CODE" != 0 ]\n' >TEST; chmod +x TEST`) // a healthy TEST finds nothing to do
 	for _, remedy := range remedies {
 		run := "dlock run nightly " + strings.ReplaceAll(remedy[1], `\|`, "|")
 		healthy := 0
