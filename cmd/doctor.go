@@ -88,7 +88,7 @@ func (a *app) doctor(o *doctorOptions) error {
 	ctx, cancel := retry.WithBudget(untilSignal(), retry.QuerySilence)
 	defer cancel()
 	jobs := doctor.Options{TTL: ttl, Outage: limits.Outage, Name: o.name}
-	checks := append(doctor.Examine(ctx, b, jobs), checkVariables(os.Environ())...)
+	checks := append(doctor.Examine(ctx, b, jobs), checkVariables(os.Environ(), limits)...)
 	if t.File != "" {
 		checks = append(checks, doctor.CheckBackendFile(t.File, t.URL)...)
 	}

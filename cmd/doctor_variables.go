@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/cmd/internal/mistakes"
 )
 
 // ownVariables are those that dlock and its GitHub Action set for a job.
@@ -12,25 +13,48 @@ var ownVariables = []string{
 	"DLOCK_ACTION", "DLOCK_BACKEND_KIND", "DLOCK_FENCE", "DLOCK_HELD", "DLOCK_JOB_LOCKS", "DLOCK_NAME", "DLOCK_SLOT", "DLOCK_TOKEN",
 }
 
-// checkVariables names the DLOCK_ variables that have no effect, because a misspelt DLOCK_BACKEND leaves each host with
-// its own locks. They are no reason for a warning, since the user's scripts may use them.
-func checkVariables(environ []string) []backend.Check {
-	var settings, unknown []string
+// settingVariables returns the names of the variables that configure dlock.
+func settingVariables() (names []string) {
 	for _, v := range variables {
-		settings = append(settings, v.name)
+		names = append(names, v.name)
 	}
+	slices.Sort(names)
+	return names
+}
+
+// isUnknownVariable reports whether a variable looks like one of dlock's, but has no effect.
+func isUnknownVariable(name string) bool {
+	return strings.HasPrefix(strings.ToUpper(name), "DLOCK_") && !slices.Contains(ownVariables, name) && !slices.Contains(settingVariables(), name)
+}
+
+// guessedVariables returns the names of the unknown variables that were probably meant as DLOCK_BACKEND.
+func guessedVariables(environ []string) (names []string) {
 	for _, entry := range environ {
-		name, _, _ := strings.Cut(entry, "=")
-		if strings.HasPrefix(strings.ToUpper(name), "DLOCK_") && !slices.Contains(settings, name) && !slices.Contains(ownVariables, name) {
+		if name, value, _ := strings.Cut(entry, "="); isUnknownVariable(name) && mistakes.IsServerURL(value) {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// checkVariables names the unknown variables for dlock doctor. The user's scripts may use them, so they only cause a
+// warning if they leave each host with its own locks.
+func checkVariables(environ []string, limits backend.Limits) []backend.Check {
+	if warning, hint := mistakes.WrongService("", guessedVariables(environ), limits.Address); warning != "" && limits.Implicit {
+		return []backend.Check{backend.Problem("variables", backend.Warn, hint, "%s", warning)}
+	}
+	var unknown []string
+	for _, entry := range environ {
+		if name, _, _ := strings.Cut(entry, "="); isUnknownVariable(name) {
 			unknown = append(unknown, name)
 		}
 	}
 	if len(unknown) == 0 {
 		return nil
 	}
-	slices.Sort(settings)
 	slices.Sort(unknown)
 	check := backend.Good("variables", "unknown to dlock, and ignored: %s", strings.Join(unknown, ", "))
-	check.Hint = "dlock reads " + strings.Join(settings, ", ")
+	check.Hint = "dlock reads " + strings.Join(settingVariables(), ", ")
 	return []backend.Check{check}
 }

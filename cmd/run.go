@@ -82,7 +82,7 @@ func newRunCmd(a *app, runF func(*runOptions) error) *cobra.Command {
 func (a *app) run(o *runOptions, summary *runSummary) error {
 	j := newJob(a, &o.jobOptions, runner.Subscribe())
 	defer j.guard.Close()
-	line := mistakes.Run{Name: o.name, Named: o.named, AfterDash: o.afterDash, Command: o.command}
+	line := mistakes.Run{Name: o.name, Named: o.named || o.shellText != "", AfterDash: o.afterDash, Command: o.command}
 	if o.oncePer.set() {
 		line.Forget = a.settings.next("forget", o.name)
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -34,25 +35,36 @@ func NeedsShell(command string) bool {
 // Run has the arguments of dlock run.
 type Run struct {
 	Name      string
-	Named     bool // "--" shows that Name is not the command
+	Named     bool // "--" or -c shows that Name is not the command
 	AfterDash bool // Name follows "--", where the command is expected
 	Command   []string
 	Forget    string // the command that removes the job, if it is periodic
 }
 
-// WarnMissingName warns of "dlock run -- nice ./job", which runs ./job under the lock "nice".
-func (r Run) WarnMissingName(u *ui.Printer) {
-	if !r.AfterDash || r.Named {
-		return
+// MissingNameHint is the remedy for a program in place of the lock name, in a line without any "--".
+const MissingNameHint = "if that is the name you meant, a -- after it ends this warning. Otherwise, add a lock name: dlock run NAME -- COMMAND"
+
+// SameProgram reports whether a lock is named after its command, as in "dlock run make /usr/bin/make". It compares names
+// instead of files, because with BusyBox most programs are the same file.
+func SameProgram(name, command string) bool { return filepath.Base(name) == filepath.Base(command) }
+
+// WarnMissingName warns of "dlock run nice ./job", which runs ./job under the lock "nice", and reports whether it did. A
+// job may well be named after a program, so under cron it only warns of "dlock run -- nice ./job".
+func (r Run) WarnMissingName(u *ui.Printer) bool {
+	mayWarn := !r.Named && (r.AfterDash || u.ForPeople())
+	if !mayWarn || SameProgram(r.Name, r.Command[0]) || !IsProgram(r.Name) {
+		return false
 	}
-	if IsProgram(r.Name) {
-		u.Warn(r.Name, "%q is a program, but was taken as the lock name, and the command is %q", r.Name, r.Command[0])
-		hint := "write the lock name before the --: dlock run NAME -- COMMAND"
+	hint := MissingNameHint
+	if r.AfterDash {
+		hint = "write the lock name before the --: dlock run NAME -- COMMAND"
 		if r.Forget != "" { // the command runs, so its start must be stored
 			hint += ". Then remove this job: " + r.Forget
 		}
-		u.FollowUp(hint)
 	}
+	u.Warn(r.Name, "%q is a program, but was taken as the lock name, and the command is %q", r.Name, r.Command[0])
+	u.FollowUp(hint)
+	return true
 }
 
 // NotFound turns "command not found" into advice for frequent mistakes: a missing lock name or --backend, flags
