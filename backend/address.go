@@ -126,9 +126,28 @@ func (a *Address) readHosts(authority string, s Scheme) error {
 		}
 	}
 	if n := len(a.Hosts); n < s.MinHosts || n > s.MaxHosts {
-		return InvalidURL("the number of hosts is %d. Expected %s", n, s.Form)
+		return wrongHostCount(n, s)
 	}
 	return nil
+}
+
+// wrongHostCount returns the error for a URL with too few or too many hosts.
+func wrongHostCount(n int, s Scheme) error {
+	switch {
+	case n == 0:
+		return InvalidURL("the host is missing. Expected %s", s.Form)
+	case n < s.MinHosts:
+		return InvalidURL("%s:// needs at least %d hosts, not %d. Expected %s", s.Name, s.MinHosts, n, s.Form)
+	case s.MaxHosts == 0:
+		return InvalidURL("%s:// takes no host. Expected %s", s.Name, s.Form)
+	case s.MaxHosts > 1:
+		return InvalidURL("%s:// takes at most %d hosts, not %d", s.Name, s.MaxHosts, n)
+	case s.Name == "redis", s.Name == "rediss":
+		redlock := strings.Replace(s.Name, "redis", "redlock", 1)
+		return InvalidURL("%[1]s:// takes one host, not %[2]d. Use %[3]s:// for independent servers, %[1]s+sentinel:// for Sentinel, "+
+			"or %[1]s+cluster:// for a cluster", s.Name, n, redlock)
+	}
+	return InvalidURL("%s:// takes one host, not %d. Expected %s", s.Name, n, s.Form)
 }
 
 // decodeCredential decodes a user name or a password. One with a "%" that starts no escape was not encoded at all.

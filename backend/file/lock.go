@@ -43,13 +43,13 @@ func (b *Backend) create(name string) (*lock, error) {
 	}
 }
 
-// readOnlyRemedy says how a sandbox such as systemd's ProtectSystem can use the lock directory.
+// readOnlyRemedy says what to do in a read-only container, or in a sandbox such as systemd's ProtectSystem.
 func (b *Backend) readOnlyRemedy() string {
-	setting := "ReadWritePaths=" + text.ShellQuote(b.opts.Dir)
+	inUnit := "add ReadWritePaths=" + text.ShellQuote(b.opts.Dir)
 	if isMissing(b.opts.Dir) { // systemd does not start a unit whose ReadWritePaths are missing
-		return "create the directory, and in a systemd unit add " + setting
+		inUnit = "create the directory beforehand and " + inUnit
 	}
-	return "in a systemd unit, add " + setting
+	return "give all jobs that share this lock a writable directory with --backend file:///DIR, or for a systemd unit, " + inUnit
 }
 
 // maxRemovals is how often in a row Forget may remove the files of a lock while a request opens them.

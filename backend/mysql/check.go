@@ -56,8 +56,10 @@ func (b *Backend) check(ctx context.Context) ([]backend.Check, error) {
 	return []backend.Check{
 		checkWritable(global), checkDurability(global), b.checkCluster(global), s.checkReplica(ctx), s.checkFailover(ctx),
 		checkDatabase(db.otherTables), s.checkColumns(ctx),
-		s.checkSession(own, "session", ""), s.checkSession(own, "wait_timeout", "wait_timeout"),
-		s.checkSession(own, "lock wait", "innodb_lock_wait", "lock_wait", "idle_"), s.checkSession(own, "isolation", "tx_", "transaction_"),
+		s.checkSession(own, "session", "connections keep the settings that dlock asks for", ""),
+		s.checkSession(own, "wait_timeout", "dlock can set its own idle timeout", "wait_timeout"),
+		s.checkSession(own, "lock wait", "dlock can set its own lock timeouts", "innodb_lock_wait", "lock_wait", "idle_"),
+		s.checkSession(own, "isolation", "dlock's connections use READ COMMITTED", "tx_", "transaction_"),
 		checkConnections(own),
 		backend.ClockCheck(db.now, time.Now()),
 	}, nil
@@ -181,7 +183,7 @@ func (s *session) checkColumns(ctx context.Context) backend.Check {
 }
 
 // checkSession checks that the connection has the settings that dlock asked for, of those whose names have these prefixes.
-func (s *session) checkSession(own settings, check string, prefixes ...string) backend.Check {
+func (s *session) checkSession(own settings, check, ifGood string, prefixes ...string) backend.Check {
 	for _, w := range s.wanted() {
 		chosen := slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(w.name, p) })
 		if got := cmp.Or(own[w.name], w.value); chosen && got != w.value {
@@ -189,7 +191,7 @@ func (s *session) checkSession(own settings, check string, prefixes ...string) b
 				"a connection has %s = %s, although dlock asked for %s", w.name, got, w.value)
 		}
 	}
-	return backend.Good(check, "each connection has its own settings")
+	return backend.Good(check, "%s", ifGood)
 }
 
 // fewConnections are soon used up.

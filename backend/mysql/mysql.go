@@ -79,7 +79,7 @@ func (b *Backend) Limits() backend.Limits {
 	l.Connect = b.opts.connectTimeout
 	if b.opts.Pessimistic {
 		l.EndsWithConnection = true
-		l.NoDetached = "mode=pessimistic keeps a lock only as long as the process is connected. Use mode=table: both modes exclude each other"
+		l.NoDetached = "mode=pessimistic keeps a lock only as long as the process is connected. Use mode=table here; the two modes can share locks"
 	}
 	return l
 }

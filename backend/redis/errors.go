@@ -78,7 +78,7 @@ var sentinelErrors = []serverError{
 func (b *Backend) noAnswer(cause error) error {
 	msg := b.opts.address() + " does not answer"
 	if b.opts.TLS != nil {
-		msg += " with TLS (redis:// goes without)"
+		msg += " with TLS (if the server doesn't use TLS, write the scheme without the extra s, as in redis://)"
 	}
 	return &backend.ServiceError{Msg: msg, Kind: backend.ErrNoAnswer, Err: cause}
 }

@@ -124,8 +124,8 @@ func (w *waiter) warnAboutTimeout() {
 		return
 	}
 	w.b.warned.Do(func() {
-		w.b.opts.Warn(fmt.Sprintf("%s grants a session timeout of %v instead of the TTL of %v; the lock is free so long after a crash",
-			w.b.opts.address(), w.timeout, w.req.TTL))
+		w.b.opts.Warn(fmt.Sprintf("%s grants a session timeout of %v instead of the TTL of %v, so a crashed holder keeps its lock for %v",
+			w.b.opts.address(), w.timeout, w.req.TTL, w.timeout))
 	})
 }
 
