@@ -92,6 +92,9 @@ func HasTypographicDash(word string) bool {
 	return strings.IndexFunc(word, func(r rune) bool { return r != '-' && unicode.Is(unicode.Dash, r) }) == 0
 }
 
+// nameFlags are the flags that people try for the lock name.
+const nameFlags = "name lock lock-name key"
+
 // missingFlags lists flags of other programs for which dlock has another way.
 var missingFlags = []struct{ subcommand, flags, hint string }{
 	{"run", "force f", "to run a failed periodic job again, use --retry-failed. To repeat a success, leave out --cron or --once-per. " +
@@ -99,6 +102,14 @@ var missingFlags = []struct{ subcommand, flags, hint string }{
 	{"acquire", "force f", "to stop the holder of the lock first, use --replace"},
 	{"run", "dry-run", "to see whether the lock is free and the job is due: dlock inspect NAME"},
 	{"run", "c", ShellCommandHint},
+	{"run", nameFlags, "the lock name is an argument: dlock run [flags] NAME -- COMMAND"},
+	{"acquire", nameFlags, "the lock name is an argument: dlock acquire [flags] NAME"},
+	{"inspect", nameFlags, "the lock name is an argument: dlock inspect NAME"},
+	{"forget", nameFlags, "the lock name is an argument: dlock forget NAME"},
+	{"doctor", nameFlags, "the lock name is an argument: dlock doctor NAME"},
+	{"release", nameFlags + " token", "the lock name and the token are arguments: dlock release NAME TOKEN"},
+	{"renew", nameFlags + " token", "the lock name and the token are arguments: dlock renew NAME TOKEN"},
+	{"acquire", "token", "dlock acquire prints a new token. To extend a lock that you already hold: dlock renew NAME TOKEN"},
 	{"inspect", "o", "use --json or --format prometheus. To write a file, use --output FILE"},
 	{"inspect", "all a", "without a name, it lists all locks: dlock inspect"},
 	{"forget", "all a", "to list all locks that it would remove: dlock forget --dry-run --older-than 1s"},
