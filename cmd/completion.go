@@ -14,6 +14,7 @@ import (
 
 	"github.com/dlock/dlock/backend/services"
 	"github.com/dlock/dlock/cmd/internal/mistakes"
+	"github.com/dlock/dlock/internal/secret"
 	"github.com/dlock/dlock/internal/text"
 )
 
@@ -83,7 +84,7 @@ func (a *app) completeNames(c *cobra.Command, args []string, word string) ([]str
 	list, _ := service.InspectOnce(ctx)
 	var names []string
 	for _, s := range list {
-		if text.ShellQuote(s.Name) == s.Name {
+		if text.ShellQuote(s.Name) == s.Name && secret.HideInName(s.Name) == s.Name {
 			names = append(names, s.Name)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 // ownVariables are those that dlock and its GitHub Action set for a job.
 var ownVariables = []string{
 	"DLOCK_ACTION", "DLOCK_BACKEND_KIND", "DLOCK_FENCE", "DLOCK_HELD", "DLOCK_JOB_LOCKS", "DLOCK_NAME", "DLOCK_SLOT", "DLOCK_TOKEN",
+	warnedVariable,
 }
 
 // settingVariables returns the names of the variables that configure dlock.

@@ -12,6 +12,7 @@ import (
 	"github.com/dlock/dlock/cmd/internal/mistakes"
 	"github.com/dlock/dlock/cmd/internal/show/status"
 	"github.com/dlock/dlock/internal/locks"
+	"github.com/dlock/dlock/internal/secret"
 	"github.com/dlock/dlock/internal/text"
 )
 
@@ -96,7 +97,7 @@ func (a *app) forget(o *forgetOptions) (failure error) {
 		}
 		selected, err := selection.Selects(s)
 		if selected && o.dryRun {
-			_, err = fmt.Fprintln(a.stdout, text.Safe(s.Name))
+			_, err = fmt.Fprintln(a.stdout, text.Safe(secret.HideInName(s.Name)))
 		} else if selected {
 			if selected, err = service.Forget(ctx, s.Name, selection); backend.Retryable(err) {
 				return a.named(s.Name, err)

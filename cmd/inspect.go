@@ -226,6 +226,13 @@ func (a *app) look(ctx context.Context, o *inspectOptions, inspect status.Inspec
 	return r
 }
 
+// warnBeforeInspect warns of the wrong lock service, except with --quiet, which promises to print nothing.
+func (a *app) warnBeforeInspect(o *inspectOptions, service *locks.Service) {
+	if !o.quiet {
+		o.warnedOfURL = a.warnOfWrongService(service.Limits(), o.names...)
+	}
+}
+
 // hideMisplacedURLs shortens each name in list that is a misplaced URL. It warns only once.
 func (a *app) hideMisplacedURLs(o *inspectOptions, list []backend.Status) {
 	for i, s := range list {
@@ -249,6 +256,7 @@ func (a *app) inspect(o *inspectOptions) error {
 		return err
 	}
 	defer service.Close()
+	a.warnBeforeInspect(o, service)
 	if name, ok := nameOfPath(service); ok {
 		o.names = []string{name}
 	}
@@ -306,6 +314,7 @@ func (a *app) emit(o *inspectOptions, r status.Report) error {
 
 // print writes a report in the chosen format.
 func (o *inspectOptions) print(w io.Writer, sc terminal.Screen, r status.Report) error {
+	r = r.WithoutSecrets()
 	switch {
 	case o.format == formatJSON:
 		return r.WriteJSON(w, !o.watch)

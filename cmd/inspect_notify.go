@@ -56,6 +56,7 @@ func (a *app) notify(o *inspectOptions) error {
 	}
 	if service != nil {
 		defer service.Close()
+		a.warnBeforeInspect(o, service)
 		check.Shared = n.store(service)
 	}
 	if n.files != nil {
@@ -150,7 +151,7 @@ func (n notifier) hide(line string) string {
 	if n.opts.webhook != nil {
 		line = n.opts.webhook.Hide(line)
 	}
-	return secret.Hide(line, n.ui.Args...)
+	return secret.HideInNames(secret.Hide(line, n.ui.Args...))
 }
 
 // deliver posts the message or runs the command. If that fails, it prints the message, which cron may still be able to mail.

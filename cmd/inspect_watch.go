@@ -100,7 +100,7 @@ func (w *watcher) restoreTerminal() {
 func (w *watcher) show(r status.Report) error {
 	switch {
 	case w.display != nil:
-		return w.display.Show(r)
+		return w.display.Show(r.WithoutSecrets())
 	case w.opts.output != "":
 		if err := w.emit(w.opts, r); err != nil {
 			w.ui.Warn("", "%v", err)

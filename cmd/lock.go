@@ -55,7 +55,7 @@ func (a *app) waitForLocks(service *locks.Service, plan locks.Plan, f *lockFlags
 	a.ui.Detail(plan.Requests[0].Name, "lock service: %s", status.DescribeService(service.Limits()))
 	var acquisition *locks.Acquisition
 	if plan.Token == "" && a.settings.path() == "" {
-		mistakes.WarnUnprotected(a.ui, service.Backend(), plan.Requests)
+		a.warnUnprotected(service, plan, f)
 		plan.Waiting.OnNested = func(req backend.Request, outer backend.Holder) {
 			warnNested(a.ui, req, cmp.Or(hintWithoutReentrant(plan, acquisition), a.settings.selfDeadlockHint(req, outer)))
 		}
@@ -94,11 +94,29 @@ func (a *app) waitForLocks(service *locks.Service, plan locks.Plan, f *lockFlags
 	case err != nil:
 		return nil, err
 	case taken[0].Owned:
+		if plan.Reentrant {
+			a.warnOfWrongService(service.Limits(), plan.Requests[0].Name)
+		}
 		a.warnShortLease(plan.Requests[0], taken[0].Lease(), service.Limits())
 	case plan.Token != "":
 		a.warnShortStep(plan.Requests[0], taken[0].Lease(), service.Limits())
 	}
 	return taken, nil
+}
+
+// warnUnprotected warns of command lines that work, but probably lock something else than the user thinks.
+func (a *app) warnUnprotected(service *locks.Service, plan locks.Plan, f *lockFlags) {
+	name, limits := plan.Requests[0].Name, service.Limits()
+	// A reentrant run warns of the wrong service later, and only if no outer dlock has taken the lock and warned already.
+	if plan.Reentrant || !a.warnOfWrongService(limits, name) {
+		mistakes.WarnDisposable(a.ui, limits, name)
+	}
+	for i, req := range plan.Requests {
+		if i > 0 || !f.nameInDoubt {
+			mistakes.HintElsewhere(a.ui, service.Backend(), req.Name)
+			mistakes.HintPath(a.ui, limits, req)
+		}
+	}
 }
 
 // notBorrowed explains why dlock run --token cannot use its token.
@@ -123,16 +141,24 @@ func waitProgress(u *ui.Printer, limits backend.Limits, keep func(name string) h
 				u.Progress(name, "still waiting after %s: %s", text.Short(waited), status.DescribeHolders(w.Holders, w.Ahead))
 			},
 			FirstReport: u.FirstReport(),
-			Outage: func(last error) {
+			Outage: func(last error, limit time.Duration) {
 				if last == nil {
-					u.Progress(name, "no answer from %s yet, still trying", status.DescribeService(limits))
+					u.Progress(name, "no answer from %s yet, %s", status.DescribeService(limits), stillTrying(limit))
 				} else {
-					u.Progress(name, "still trying: %v", last)
+					u.Progress(name, "%s: %v", stillTrying(limit), last)
 				}
 			},
 			Keep: keep(name),
 		}
 	}
+}
+
+// stillTrying says that dlock retries a request. limit is the time for all attempts together, or 0 for none.
+func stillTrying(limit time.Duration) string {
+	if limit == 0 {
+		return "still trying"
+	}
+	return "still trying, for about " + text.Exact(limit) + " in total"
 }
 
 // notAcquired explains why the lock was not acquired.

@@ -26,6 +26,8 @@ type lockFlags struct {
 	ttl        duration
 	busyCode   count
 	reason     string
+
+	nameInDoubt bool // dlock has warned that the name may be missing, so other advice about it would mislead
 }
 
 func (f *lockFlags) addFlags(flags flagSet) {

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/secret"
 	"github.com/dlock/dlock/internal/text"
 )
 
@@ -73,7 +74,7 @@ func (a *app) renew(o *renewOptions) error {
 		return text.WriteJSON(a.stdout, struct {
 			Name      string  `json:"name"`
 			ExpiresIn float64 `json:"expires_in"`
-		}{o.name, grant.Lease.TTL.Seconds()}, false)
+		}{secret.HideInName(o.name), grant.Lease.TTL.Seconds()}, false)
 	}
 	return nil
 }

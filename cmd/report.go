@@ -15,6 +15,7 @@ import (
 	"github.com/dlock/dlock/cmd/internal/show/status"
 	"github.com/dlock/dlock/internal/atomicfile"
 	"github.com/dlock/dlock/internal/boottime"
+	"github.com/dlock/dlock/internal/secret"
 	"github.com/dlock/dlock/internal/text"
 	"github.com/dlock/dlock/runner"
 )
@@ -171,9 +172,9 @@ func (s *runSummary) acquired(locks []session.Lock) {
 	s.lockSummary = &lockSummary{Fence: session.Fence(locks, os.Environ()), Token: locks[0].Grant().Token, taken: boottime.Now()}
 	for i, l := range locks {
 		if l.Member {
-			s.Slot = l.Name
+			s.Slot = secret.HideInName(l.Name)
 		} else if i > 0 {
-			s.Also = append(s.Also, alsoSummary{l.Name, l.Mode.String(), l.Grant().Fence, l.Grant().Token})
+			s.Also = append(s.Also, alsoSummary{secret.HideInName(l.Name), l.Mode.String(), l.Grant().Fence, l.Grant().Token})
 		}
 	}
 }
@@ -238,6 +239,8 @@ func (a *app) writeReport(o *runOptions, summary *runSummary) {
 	if o.report.file == "" && o.report.to == nil {
 		return
 	}
+	summary.Name = secret.HideInName(summary.Name)
+	summary.Message = secret.Hide(summary.Message, a.ui.Args...)
 	var line bytes.Buffer
 	err := text.WriteJSON(&line, summary, false)
 	if err == nil && o.report.to != nil {

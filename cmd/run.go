@@ -90,7 +90,7 @@ func (a *app) run(o *runOptions, summary *runSummary) error {
 	if err != nil {
 		return a.unfound(o, line, err)
 	}
-	line.WarnMissingName(a.ui)
+	o.nameInDoubt = line.WarnMissingName(a.ui)
 	a.warnOfSchedule(o)
 	a.warnOfBashRedirection(o)
 	spec := runner.Spec{Path: path, Args: o.command, Env: os.Environ()} // it keeps the variables of its CI step
@@ -102,6 +102,7 @@ func (a *app) run(o *runOptions, summary *runSummary) error {
 		return err
 	}
 	defer service.Close()
+	command.Env = withWarned(command.Env, service.Limits())
 	if name, ok := nameOfPath(service); ok {
 		o.name = name
 	}

@@ -7,6 +7,7 @@ import (
 	"os/signal"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/file"
@@ -147,7 +148,7 @@ func (a *app) open(t target.Target) (*locks.Service, error) {
 	if err != nil {
 		return nil, err
 	}
-	service.OnRetry = func(err error) { a.ui.Progress("", "still trying: %v", err) }
+	service.OnRetry = func(err error, limit time.Duration) { a.ui.Progress("", "%s: %v", stillTrying(limit), err) }
 	return service, nil
 }
 

@@ -27,13 +27,15 @@ func fetch[T any](ctx context.Context, s *Service, p retry.Policy, request func(
 	const worthALine = 2 * time.Second
 	began, told := time.Now(), s.OnRetry == nil
 	var failure error
+	var timedOut bool
 	p.OnFailure = func(err error) { failure = err }
 	err = retry.Do(ctx, p, func(ctx context.Context) error {
 		if failure != nil && !told && time.Since(began) >= worthALine {
 			told = true
-			s.OnRetry(failure)
+			s.OnRetry(failure, p.QueryLimit(timedOut))
 		}
 		value, err := held.Await(ctx, held.AbandonAfter, func() (T, error) { return request(ctx) })
+		timedOut = ctx.Err() != nil
 		if err == nil {
 			result = value
 		} else if errors.Is(err, context.DeadlineExceeded) && ctx.Err() != nil && !errors.Is(err, backend.ErrUnavailable) {

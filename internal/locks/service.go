@@ -23,7 +23,8 @@ type Service struct {
 	// Outage may be set before the first request. Taking, keeping and releasing locks then outlast an outage this long.
 	Outage time.Duration
 	// OnRetry may be set before the first request. It is called once for a request that has failed for two seconds.
-	OnRetry func(error)
+	// limit is how long all its attempts may take.
+	OnRetry func(err error, limit time.Duration)
 }
 
 // Open returns the Service of a backend. It sends no request.

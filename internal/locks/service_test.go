@@ -47,7 +47,7 @@ func TestRequestsOutlastABriefOutage(t *testing.T) {
 			virtualtime.Test(t, func(t *testing.T) {
 				s, link := connect(new(memorytest.Server))
 				token, told := acquireToken(t, s, backend.Exclusive), 0
-				s.OnRetry = func(error) { told++ }
+				s.OnRetry = func(error, time.Duration) { told++ }
 				link.cut(outage - time.Millisecond)
 				err := c.request(t.Context(), s, token)
 				if survived := outage == c.outlasts; survived && err != nil || !survived && !errors.Is(err, errRefused) || told != 1 {

@@ -45,13 +45,19 @@ func PastWait(req backend.Request, login, left time.Duration) time.Duration {
 	return 0
 }
 
-// Looking is for the other requests of a start, such as the search of --reentrant for an outer run. They are at least as
-// patient as the wait for the lock. req has the outage of Starting, and a wait of 0 has no limit.
-func Looking(req backend.Request, wait time.Duration) time.Duration {
+// Asking returns how long a start keeps asking a service that hasn't worked yet for a lock. req has the outage of Starting,
+// and a wait of 0 has no limit.
+func Asking(req backend.Request, wait time.Duration) time.Duration {
 	if wait == 0 && !req.NoWait {
 		wait = longestUnasked
 	}
-	return max(Finishing(req.Outage), min(wait, backend.MaxTTL))
+	return max(req.Outage, wait)
+}
+
+// Looking is for the other requests of a start, such as the search of --reentrant for an outer run. They are at least as
+// patient as the wait for the lock. req has the outage of Starting, and a wait of 0 has no limit.
+func Looking(req backend.Request, wait time.Duration) time.Duration {
+	return max(Finishing(req.Outage), min(Asking(req, wait), backend.MaxTTL))
 }
 
 // Finishing is for all that a job depends on once its lock is taken: recording, releasing, and requests with a token. It is

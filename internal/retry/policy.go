@@ -93,6 +93,14 @@ func (p Policy) QueryBudget() time.Duration {
 	return max(silence, Outlast(p.errorOutage))
 }
 
+// QueryLimit returns how long a Query lasts if its attempts keep timing out, or else keep getting errors.
+func (p Policy) QueryLimit(timedOut bool) time.Duration {
+	if timedOut {
+		return p.QueryBudget()
+	}
+	return p.errorOutage
+}
+
 // grow returns the timeout after an attempt has used up d.
 func (p Policy) grow(d time.Duration) time.Duration {
 	return max(d, min(cmp.Or(p.growth, 2)*d, p.maxTimeout))

@@ -15,7 +15,7 @@ func InURL(word string) bool {
 }
 
 // Hide finds the URLs with a secret in words, and shortens them in message to "SCHEME://…". The message may show a URL as it
-// is, or quoted for Go or for a shell.
+// is, quoted for Go or for a shell, or escaped in the name of a lock file.
 func Hide(message string, words ...string) string {
 	var spellings []string
 	for _, word := range words {
@@ -30,5 +30,5 @@ func Hide(message string, words ...string) string {
 	for _, spelling := range spellings {
 		message = strings.ReplaceAll(message, spelling, "://…")
 	}
-	return message
+	return hideEscaped(message)
 }

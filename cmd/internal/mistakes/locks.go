@@ -18,16 +18,11 @@ import (
 	"github.com/dlock/dlock/internal/text"
 )
 
-// WarnUnprotected warns of command lines that work, but probably lock something else than the user thinks.
-func WarnUnprotected(u *ui.Printer, b backend.Backend, reqs []backend.Request) {
-	limits := b.Limits()
+// WarnDisposable warns of default locks in a CI runner, a pod or a container.
+func WarnDisposable(u *ui.Printer, limits backend.Limits, name string) {
 	if place := disposablePlace(u, limits); place != "" {
-		u.Warn(reqs[0].Name, "no lock service is set, so this lock is a local file that other %s do not see. "+
+		u.Warn(name, "no lock service is set, so this lock is a local file that other %s do not see. "+
 			"Set DLOCK_BACKEND to a shared service, or to %s if local files are enough", place, text.ShellQuote(limits.Address))
-	}
-	for _, req := range reqs {
-		HintElsewhere(u, b, req.Name)
-		hintPath(u, limits, req)
 	}
 }
 
@@ -75,9 +70,9 @@ func HintElsewhere(u *ui.Printer, b backend.Backend, name string) {
 	}
 }
 
-// hintPath explains that a name which looks like a path does not lock that file. If such a lock file exists, flock(1)
+// HintPath explains that a name which looks like a path does not lock that file. If such a lock file exists, flock(1)
 // probably uses it, and the job may be unprotected. That warning also appears without a terminal.
-func hintPath(u *ui.Printer, limits backend.Limits, req backend.Request) {
+func HintPath(u *ui.Printer, limits backend.Limits, req backend.Request) {
 	path := MeantPath(limits, req.Name)
 	if path == "" {
 		return

@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/file"
 	"github.com/dlock/dlock/cmd/internal/ui"
 )
@@ -25,7 +24,7 @@ func TestDefaultFilesInCIOrAPod(t *testing.T) {
 		t.Setenv(c.variable, c.value)
 		var said bytes.Buffer
 		u := &ui.Printer{Out: &said, CI: ui.InCI()}
-		WarnUnprotected(u, file.New(file.Options{Dir: t.TempDir(), Implicit: c.implicit}), []backend.Request{{Name: "j"}})
+		WarnDisposable(u, file.New(file.Options{Dir: t.TempDir(), Implicit: c.implicit}).Limits(), "j")
 		u.Flush()
 		if strings.Contains(said.String(), "warning: j: no lock service is set") != c.warns {
 			t.Errorf("%+v: %q", c, &said)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/dlock/dlock/internal/secret"
 	"github.com/dlock/dlock/internal/text"
 )
 
@@ -35,7 +36,7 @@ func Command(subcommand string, args ...string) string {
 		words += " --"
 	}
 	for _, arg := range args {
-		words += " " + text.ShellQuote(arg)
+		words += " " + text.ShellQuote(secret.HideInName(arg))
 	}
 	return words
 }

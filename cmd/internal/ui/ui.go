@@ -193,7 +193,9 @@ func (u *Printer) Flush() {
 }
 
 // Ask prints a question without a line break.
-func (u *Printer) Ask(question string) { u.write("dlock: " + text.Safe(question)) }
+func (u *Printer) Ask(question string) {
+	u.write("dlock: " + text.Safe(secret.Hide(question, u.Args...)))
+}
 
 // InCI reports whether this is a CI job. Most systems set CI to "true", some to their name. Azure sets only TF_BUILD.
 func InCI() bool {
@@ -203,6 +205,7 @@ func InCI() bool {
 
 // ErrorLine returns an error for another process to print later. That process replaces timeMark by the time.
 func (u *Printer) ErrorLine(lock, msg, timeMark string) string {
+	lock = secret.Hide(lock, lock)
 	if !u.JSON {
 		return "dlock: error: " + text.Safe(lock) + ": " + msg + "\n"
 	}

@@ -19,7 +19,10 @@ const longestSilence = time.Minute
 type Progress struct {
 	Waiting  func(backend.Wait)         // called once, if the lock is busy
 	Acquired func(waited time.Duration) // called if the lock was busy before
-	Outage   func(last error)           // called each minute while the service does not work; last is nil if it has not answered at all
+
+	// Outage is called each minute while the service does not work. last is nil if it has not answered at all. limit is how
+	// long the whole request may take, or 0 if it may go on indefinitely.
+	Outage func(last error, limit time.Duration)
 
 	// StillWaiting is called from time to time during the wait, for the first time after FirstReport. Each call
 	// costs a request. With 0 it is never called.
@@ -42,7 +45,7 @@ func (o Options) ProgressOf(name string) Progress {
 		p.Acquired = func(time.Duration) {}
 	}
 	if p.Outage == nil {
-		p.Outage = func(error) {}
+		p.Outage = func(error, time.Duration) {}
 	}
 	return p
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/internal/cleanup"
 	"github.com/dlock/dlock/internal/held"
+	"github.com/dlock/dlock/internal/patience"
 	"github.com/dlock/dlock/internal/retry"
 )
 
@@ -27,7 +28,9 @@ type waiter struct {
 	asked time.Time
 	first atomic.Pointer[firstWait]
 
-	nested sync.Once // a run may take its locks more than once
+	// A run may take its locks more than once.
+	nested  sync.Once
+	granted atomic.Bool
 }
 
 // firstWait is what a waiter learned when the service first reported the lock as busy.
@@ -46,6 +49,7 @@ func (w *waiter) obtain(ctx context.Context, req backend.Request) (*held.Lock, e
 	if err != nil {
 		return nil, err
 	}
+	w.granted.Store(true)
 	l, err := held.Keep(ctx, hold, w.say.Keep)
 	if err != nil {
 		return nil, err
@@ -67,7 +71,7 @@ func (w *waiter) obtain(ctx context.Context, req backend.Request) (*held.Lock, e
 func (w *waiter) send(ctx context.Context, req backend.Request) (backend.Hold, error) {
 	ctx, leave := context.WithCancelCause(ctx)
 	defer leave(nil)
-	outage := &outage{say: w.say.Outage}
+	outage := &outage{say: func(last error) { w.say.Outage(last, w.outageLimit(req)) }}
 	if (!req.NoWait || req.Outage > 0) && !w.b.Limits().NoDeadline { // a plain --no-wait ends by then, and a kernel always answers
 		var stop func()
 		ctx, stop = outage.watchSilence(ctx)
@@ -106,6 +110,14 @@ func (w *waiter) send(ctx context.Context, req backend.Request) (backend.Hold, e
 		}
 		return w.b.Acquire(ctx, sent)
 	})
+}
+
+// outageLimit returns the limit for Progress.Outage. Once the service has worked, only --wait ends a wait.
+func (w *waiter) outageLimit(req backend.Request) time.Duration {
+	if hasWorked := w.first.Load() != nil || w.granted.Load(); hasWorked && w.o.Wait == 0 {
+		return 0
+	}
+	return patience.Asking(req, w.o.Wait)
 }
 
 // admitOrdered decides whether a run with --replace or --supersede waits at all. It decides once, before the run makes the

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dlock/dlock/cmd/internal/job/joblog"
 	"github.com/dlock/dlock/internal/locks/schedule"
+	"github.com/dlock/dlock/internal/secret"
 	"github.com/dlock/dlock/internal/text"
 	"github.com/dlock/dlock/runner"
 )
@@ -18,7 +19,7 @@ func (s *session) openLog() {
 		return
 	}
 	var err error
-	if s.log, err = joblog.Open(*s.Log, s.List[0].Name); err != nil {
+	if s.log, err = joblog.Open(*s.Log, secret.HideInName(s.List[0].Name)); err != nil {
 		s.events.NotLogged(*s.Log, err)
 		s.List[0].Schedule.Logged(schedule.Log{Path: s.logPath(), Unopened: err.Error()})
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/internal/locks/owner"
 	"github.com/dlock/dlock/internal/locks/schedule"
+	"github.com/dlock/dlock/internal/secret"
 	"github.com/dlock/dlock/internal/text"
 )
 
@@ -47,7 +48,7 @@ func DescribeHolders(holders []backend.Holder, ahead int) string {
 func DescribeHolder(h backend.Holder) string {
 	s := "held by " + DescribeOwner(h.Owner)
 	if h.Member != "" {
-		s = text.Safe(h.Member) + " " + s
+		s = text.Safe(secret.HideInName(h.Member)) + " " + s
 	}
 	if h.Held >= 0 {
 		s += " for " + text.Short(h.Held)
@@ -176,10 +177,14 @@ func runAge(run backend.LastRun) string {
 
 // problems lists all problems of a lock, including why it could not be read.
 func problems(s backend.Status) []string {
-	if s.Err == nil {
-		return s.Problems
+	all := slices.Clone(s.Problems)
+	if s.Err != nil {
+		all = append(all, s.Err.Error())
 	}
-	return append(slices.Clone(s.Problems), s.Err.Error())
+	for i, problem := range all {
+		all[i] = secret.Hide(problem, s.Name)
+	}
+	return all
 }
 
 // Stuck reports whether the holder on this host is suspended, and keeps the lock until somebody resumes it. A revoked script

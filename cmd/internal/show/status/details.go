@@ -10,6 +10,7 @@ import (
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/cmd/internal/show/terminal"
 	"github.com/dlock/dlock/internal/locks/schedule"
+	"github.com/dlock/dlock/internal/secret"
 	"github.com/dlock/dlock/internal/text"
 )
 
@@ -92,8 +93,8 @@ func (d *details) addHolder(name string, h backend.Holder) {
 		d.addStyled("  state", state, stateStyle(state))
 	}
 	d.add("  mode", h.Mode.String())
-	if h.Owner.Pool == name {
-		d.add("  slot", cmp.Or(h.Member, "none yet: all members are busy. dlock inspect without a name shows them"))
+	if secret.HideInName(h.Owner.Pool) == name {
+		d.add("  slot", cmp.Or(secret.HideInName(h.Member), "none yet: all members are busy. dlock inspect without a name shows them"))
 	}
 	d.add("  held for", since(h.Held))
 	if showsTimeLeft(h) {

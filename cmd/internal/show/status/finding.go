@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/cmd/internal/show/terminal"
+	"github.com/dlock/dlock/internal/secret"
 	"github.com/dlock/dlock/internal/text"
 )
 
@@ -55,7 +56,7 @@ func (f Finding) Line() string {
 	if f.Lock == "" {
 		return text.Safe(f.Text)
 	}
-	return text.Safe(f.Lock + ": " + f.Text)
+	return text.Safe(secret.HideInName(f.Lock) + ": " + f.Text)
 }
 
 // HintsOf returns each hint once, as the first finding that needs it has worded it.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/internal/locks/schedule"
+	"github.com/dlock/dlock/internal/secret"
 	"github.com/dlock/dlock/internal/text"
 )
 
@@ -147,7 +148,7 @@ func toJSON(s backend.Status) jsonStatus {
 		}
 	}
 	for _, h := range s.Holders {
-		holder := jsonHolder{Token: h.Token, Mode: h.Mode, Slot: h.Member, Owner: h.Owner, Fence: h.Fence, Revoked: h.Revoked, Tail: h.Owner.MinHold}
+		holder := jsonHolder{Token: h.Token, Mode: h.Mode, Slot: secret.HideInName(h.Member), Owner: ownerToJSON(h.Owner), Fence: h.Fence, Revoked: h.Revoked, Tail: h.Owner.MinHold}
 		holder.Silent = notRenewedFor(h).Seconds()
 		if h.Held >= 0 {
 			holder.Held = new(h.Held.Seconds())
@@ -158,13 +159,18 @@ func toJSON(s backend.Status) jsonStatus {
 		j.Holders = append(j.Holders, holder)
 	}
 	for _, w := range s.Waiters {
-		waiter := jsonWaiter{Mode: w.Mode, Owner: w.Owner}
+		waiter := jsonWaiter{Mode: w.Mode, Owner: ownerToJSON(w.Owner)}
 		if w.Waiting >= 0 {
 			waiter.Waiting = new(w.Waiting.Seconds())
 		}
 		j.Waiters = append(j.Waiters, waiter)
 	}
 	return j
+}
+
+func ownerToJSON(o backend.Owner) backend.Owner {
+	o.Pool = secret.HideInName(o.Pool)
+	return o
 }
 
 func jobToJSON(s backend.Status, job schedule.Health) jsonJob {

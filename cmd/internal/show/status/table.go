@@ -12,6 +12,7 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/cmd/internal/show/terminal"
+	"github.com/dlock/dlock/internal/secret"
 	"github.com/dlock/dlock/internal/text"
 )
 
@@ -95,7 +96,7 @@ func holderCells(s backend.Status, h backend.Holder) []terminal.Cell {
 	return []terminal.Cell{
 		{Text: text.Safe(s.Name)},
 		{Text: state, Style: stateStyle(state)},
-		{Text: text.Safe(strings.TrimSpace(h.Mode.String() + " " + h.Member))},
+		{Text: text.Safe(strings.TrimSpace(h.Mode.String() + " " + secret.HideInName(h.Member)))},
 		{Text: text.Safe(holderName(h.Owner))},
 		{Text: pidOf(h.Owner)},
 		{Text: text.Safe(commandOf(h.Owner))},

@@ -1,0 +1,54 @@
+package secret
+
+import (
+	"net/url"
+	"strings"
+)
+
+// HideInName returns a lock name without the password or secret option of a URL in it. It keeps the host and the path if it
+// can, so that such locks can be told apart in a list.
+func HideInName(name string) string {
+	if !InURL(name) {
+		return name
+	}
+	scheme, rest, _ := strings.Cut(name, "://")
+	if option := secretOption().FindStringIndex(rest); option != nil {
+		if strings.Contains(rest[option[1]:], "@") { // the option may be part of a password
+			return scheme + "://…"
+		}
+		rest = rest[:option[0]] + "…"
+	}
+	if at := strings.LastIndex(rest, "@"); at >= 0 && startsWithLogin(rest[:at]) {
+		rest = "…" + rest[at:]
+	}
+	return scheme + "://" + rest
+}
+
+// startsWithLogin tells USER:PASSWORD from a path with a colon, as in docker://registry/image:tag@digest.
+func startsWithLogin(beforeAt string) bool {
+	user, _, hasPassword := strings.Cut(beforeAt, ":")
+	return hasPassword && !strings.Contains(user, "/")
+}
+
+// HideInNames applies HideInName to each URL in a line, and hides those in the names of lock files.
+func HideInNames(line string) string {
+	return hideEscaped(plainURL().ReplaceAllStringFunc(line, HideInName))
+}
+
+// hideEscaped shortens the URLs with a secret that have become the name of a file or key.
+func hideEscaped(message string) string {
+	if !strings.Contains(message, "%2F%2F") {
+		return message
+	}
+	return escapedURL().ReplaceAllStringFunc(message, func(escaped string) string {
+		if plain, err := url.PathUnescape(escaped); err == nil && !InURL(plain) {
+			return escaped
+		}
+		return "…"
+	})
+}
+
+var (
+	plainURL   = lazily(`://\S*[^\s:,;'")]`)
+	escapedURL = lazily(`(:|%3A)%2F%2F[^\s/]*[^\s/:,;'")]`)
+)
