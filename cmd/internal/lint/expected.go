@@ -30,7 +30,7 @@ func (c *checker) expect(l line, j job, v Variables) {
 	if watch := c.Watches(j.Run, v, c.inherited); watch.Possible {
 		c.Expected = append(c.Expected, status.CronLine{
 			Name: j.Name, Label: j.at.lock, Subject: j.subject(), Position: j.at.Position(), Schedule: l.schedule, Period: j.Period,
-			Setup: watch.Setup, Unsure: !watch.Certain,
+			User: j.user, Setup: watch.Setup, Unsure: !watch.Certain,
 		})
 	}
 }
