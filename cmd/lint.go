@@ -14,7 +14,7 @@ import (
 	"github.com/dlock/dlock/internal/text"
 )
 
-const lintExamples = `  dlock lint                          check your own cron jobs on this host
+const lintExamples = `  dlock lint                          check the cron jobs on this host
   dlock lint --strict deploy/crontab  check a file, and fail on warnings too`
 
 const lintLong = `Check the dlock lines of a crontab for mistakes that lose runs, such as an
@@ -22,8 +22,8 @@ unescaped %, a mistyped flag, or a --cron that doesn't match cron's schedule.
 It doesn't run anything from the crontab or contact the lock service.
 
 Without a FILE, it reads "crontab -l" and your own lines in /etc/crontab and
-/etc/cron.d. Use - for standard input. To skip a line, put the comment
-"# dlock-lint: ignore" directly above it.
+/etc/cron.d. For root, it checks every user's lines in those files. Use - for
+standard input. To skip a line, put "# dlock-lint: ignore" directly above it.
 
 To get an alarm when someone breaks a line later, or when a new --cron line
 misses its first run, add --lint to your dlock inspect --check --notify.
@@ -50,6 +50,7 @@ func (a *app) lint(files []string, strict bool) error {
 	tables, failures := a.readCrontabs(files)
 	linter := newLinter()
 	linter.Stat = os.Stat
+	linter.WrongService = a.wrongCronService
 	linter.Environment, _ = a.crontabs.Environment() // without it, there is at worst a warning too many
 	report := linter.Check(tables...)
 	if len(tables) > 0 || len(failures) == 0 {

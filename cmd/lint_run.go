@@ -128,8 +128,10 @@ func (r *cronRun) validate(flags flagSet) (run lint.Run) {
 	}
 	run.Command = o.command
 	run.Flags = flags
-	run.BareName = !o.named && o.shellText == ""
+	run.NameDoubt = r.nameDoubt()
 	run.NameAfterDash = o.afterDash
+	run.BashRedirection = hasBashRedirection(o.shellText)
+	run.AllowsBackground = o.background == "ignore" || r.lacks("background", "survivors")
 	run.Place, run.PerUser = r.place(a.settings)
 	run.Periodic = o.oncePer.set()
 	run.RetryFailed = o.oncePer.options.RetryFailed
@@ -147,6 +149,18 @@ func (r *cronRun) validate(flags flagSet) (run lint.Run) {
 		run.Period = o.oncePer.options.Period
 	}
 	return run
+}
+
+// nameDoubt returns lint.Run.NameDoubt.
+func (r *cronRun) nameDoubt() lint.Problem {
+	const missing = "the lock name seems to be missing, so dlock takes the program as the name, and its first argument as the command"
+	switch o := &r.opts; {
+	case o.named, o.shellText != "", mistakes.SameProgram(o.name, o.command[0]):
+		return lint.Problem{}
+	case o.afterDash:
+		return lint.Problem{Text: missing, Hint: "write the lock name before the --: dlock run [flags] NAME -- COMMAND"}
+	}
+	return lint.Problem{Text: missing, Hint: mistakes.MissingNameHint}
 }
 
 func precedesCommand(arg string) bool { return arg == "--" || arg == "-c" }
@@ -184,7 +198,7 @@ func (r *cronRun) place(s settings) (place string, perUser bool) {
 		return "", false
 	}
 	service, namespace := s.lookup("backend"), s.lookup("namespace")
-	perUser = service.by == notGiven
+	perUser = dependsOnUser(service.value, r.variables)
 	if file := s.lookup("backend-file"); file.by > service.by {
 		if !filepath.IsAbs(file.value) || target.IsDescriptor(file.value) { // it depends on a cd or a redirection
 			return "", false

@@ -144,6 +144,18 @@ AT2 odd && DAILY j -- a⏎AT2 DAILY j -- b => warning: j: tab:1 has the same
 AT2 DAILY j -- a⏎5 2 * * * DAILY --retry-failed j -- b => warning: j: tab:1 has the same
 AT2 DAILY j -- a⏎@daily dlock run --cron @daily j -- a => warning: j: tab:1 has the same lock name with a different --cron
 AT2 DAILY j -- job >out => warning: j: >FILE
+AT2 DAILY j -- job >/dev/shm/out => warning: j: >FILE
+AT2 DAILY j -c 'job &>>log' => warning: j: -c uses dash, where &>
+SHELL=/bin/bash⏎AT2 dlock run --background ignore j -c "job &>$HOME/log" => warning: j: -c uses dash
+AT2 DAILY j -- bash -c 'job &>log' => 1 job
+AT2 DAILY j -c 'job "&>" 2>&1 \&' => 1 job
+AT2 DAILY j -c 'cd /srv && job >/dev/null 2>&1 & # later' => warning: j: the final &
+AT2 DAILY j -c "cd $HOME && (job &)" => warning: j: the final &
+AT2 dlock run --background kill j -- bash -c '{ job & }' => warning: j: the final &
+AT2 DAILY --background ignore j -c 'job &' => 1 job
+AT2 DAILY --background "$HOW" j -c 'job &' => 1 job
+AT2 DAILY j -c 'a & b' & => 1 job
+DLOCK_BACKEND=postgres://db⏎AT2 ann DAILY j -- a⏎AT2 bob DAILY j -- b => 2 jobs
 AT2 DAILY j -- job | gzip >out => warning: j: >FILE
 AT2 cd /srv && DAILY j -- job && ping => warning: j: the command after &&
 AT2 dlock run --once-per day j -- job; ping => warning: j: the command after ;
@@ -209,13 +221,14 @@ func TestLintPrintsNoValues(t *testing.T) {
 
 // cronHost has its own /etc, crontab program and locks.
 type cronHost struct {
-	t   *testing.T
-	dir string
+	t      *testing.T
+	dir    string
+	asRoot bool
 }
 
 func newCronHost(t *testing.T) cronHost {
 	withoutVariables(t)
-	h := cronHost{t, t.TempDir()}
+	h := cronHost{t: t, dir: t.TempDir()}
 	t.Setenv("PATH", h.dir)
 	t.Setenv("LOGNAME", "app")
 	t.Setenv("DLOCK_BACKEND", "file://"+t.TempDir())
@@ -236,14 +249,16 @@ func (h cronHost) install(program string) {
 	}
 }
 
-func (h cronHost) want(code int, part, stdin string, args ...string) {
+func (h cronHost) want(code int, part, stdin string, args ...string) (output string) {
 	h.t.Helper()
 	var stdout, stderr strings.Builder
 	a := newApp(strings.NewReader(crontabShorthands.Replace(stdin)), &stdout, &stderr)
-	a.crontabs = lint.Host{Etc: h.dir, Timeout: time.Hour}
+	a.crontabs = lint.Host{Etc: h.dir, Timeout: time.Hour, AllUsers: h.asRoot}
+	a.settings.machineFile = h.dir + "/machine"
 	if got := a.main(args); got != code || !strings.Contains(stdout.String()+stderr.String(), part) {
 		h.t.Errorf("dlock %s: exit code %d, want %d and %q:\n%s%s", args, got, code, part, &stdout, &stderr)
 	}
+	return stdout.String() + stderr.String()
 }
 
 func TestLintExitCodes(t *testing.T) {
@@ -264,6 +279,7 @@ func TestLintReadsOwnLinesOfTheHost(t *testing.T) {
 	h := newCronHost(t)
 	me := cronUser()
 	h.install("bin/dlock")
+	h.write("os-release", "ID=ubuntu\n")
 	h.write("environment", "PATH="+h.dir+"/bin\n")
 	h.write("crontab", "AT2 "+me+" DAILY j a >out\n@hourly somebody-else DAILY k job\n")
 	h.write("cron.d/jobs.bak", "@hourly "+me+" DAILY k job\n")
@@ -289,14 +305,19 @@ func TestLintPassesTheManual(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
+	cronLine := regexp.MustCompile(`(?m)^ *(@\w+|([\d*][\d*/,-]* +){3}).*dlock .*\n`)
 	var crontabs []string
 	for _, page := range pages {
 		text, err := os.ReadFile(page)
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, block := range regexp.MustCompile("(?s)```crontab\n(.*?)```").FindAllStringSubmatch(string(text), -1) {
-			crontabs = append(crontabs, block[1])
+		for _, block := range regexp.MustCompile("(?s)```(\\w*)\n(.*?)```").FindAllStringSubmatch(string(text), -1) {
+			if block[1] == "crontab" {
+				crontabs = append(crontabs, block[2])
+			} else { // such as a script that writes one
+				crontabs = append(crontabs, cronLine.FindAllString(block[2], -1)...)
+			}
 		}
 	}
 	if len(crontabs) < 10 {

@@ -132,7 +132,8 @@ func onlyCd(statement *syntax.Stmt) bool {
 
 func (s *search) overwritesFile(r *syntax.Redirect) bool {
 	file := s.variables.expand(r.Word.Parts, false)
-	isDevice := strings.HasPrefix(file, "/dev/") || strings.HasPrefix(file, "/proc/")
+	inDev := strings.HasPrefix(file, "/dev/") && !strings.HasPrefix(file, "/dev/shm/") // that has ordinary files
+	isDevice := inDev || strings.HasPrefix(file, "/proc/")
 	return !isDevice && (r.Op == syntax.RdrOut || r.Op == syntax.RdrAll)
 }
 

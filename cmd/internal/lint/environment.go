@@ -2,27 +2,32 @@ package lint
 
 import (
 	"cmp"
-	"context"
 	"path"
-	"path/filepath"
 	"strings"
 )
 
 // Environment returns the variables of /etc/environment, which PAM gives to cron's jobs.
 func (h Host) Environment() (map[string]string, error) {
-	file := filepath.Join(h.Etc, "environment")
-	t, err := h.inTime(file, func(context.Context) (Table, error) { return readFile(file) })
+	text, err := h.readEtc("environment")
 	if err != nil && !isAbsent(err) {
 		return nil, err
 	}
+	variables := variablesIn(text)
+	if !h.isLike("ubuntu") {
+		delete(variables, "PATH") // other crons replace it with their own
+	}
+	return variables, nil
+}
+
+func variablesIn(text string) map[string]string {
 	variables := map[string]string{}
-	for row := range strings.Lines(t.Text) {
+	for row := range strings.Lines(text) {
 		row, _, _ = strings.Cut(row, "#")
 		if name, value, ok := cutVariable(strings.TrimPrefix(strings.TrimSpace(row), "export ")); ok {
 			variables[name] = value
 		}
 	}
-	return variables, nil
+	return variables
 }
 
 // Or returns these variables, and the inherited ones that they don't set.

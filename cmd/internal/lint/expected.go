@@ -66,9 +66,14 @@ func (c call) mayTakeTime() bool {
 	return !among(quickCommands, c.program())
 }
 
-// hasError reports whether the job's line or lock has an error, which is an alarm already.
-func (r Report) hasError(line status.CronLine) bool {
-	return slices.ContainsFunc(r.Findings, func(f Finding) bool {
-		return f.IsError() && (f.lock == line.Name || f.Position() == line.Position)
-	})
+// expectedWithoutErrors leaves out the jobs whose line or lock has an error, which is an alarm already.
+func (r Report) expectedWithoutErrors() []status.CronLine {
+	locks, positions := map[string]bool{}, map[string]bool{}
+	for _, f := range r.Findings {
+		if f.IsError() {
+			locks[f.lock] = true
+			positions[f.Position()] = true
+		}
+	}
+	return slices.DeleteFunc(r.Expected, func(line status.CronLine) bool { return locks[line.Name] || positions[line.Position] })
 }

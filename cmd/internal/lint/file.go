@@ -2,14 +2,7 @@ package lint
 
 import "strings"
 
-const (
-	lineEndHint = `convert the file: perl -pi -e 's/\r\n?/\n/g' FILE`
-
-	// longestCommand is the most bytes that Debian's cron accepts.
-	longestCommand = 998
-)
-
-var missingNewline = Problem{Text: "the last line has no newline, so cron may ignore it or the whole file", Hint: "add a newline at the end"}
+const lineEndHint = `convert the file: perl -pi -e 's/\r\n?/\n/g' FILE`
 
 // savingProblems returns what cron may dislike about the way the file was saved. They are only warnings, since crons
 // differ, and a deployment may still convert the file.
@@ -26,28 +19,13 @@ func (t Table) savingProblems() (found []Finding) {
 	if i := strings.IndexByte(t.Text, '\r'); i >= 0 {
 		add(i, Problem{Text: "the file has Windows line endings (CRLF), and cron passes each carriage return on to the command", Hint: lineEndHint})
 	}
+	if t.hasUserColumn() && t.isTooLong() {
+		add(0, Problem{Text: "the file has more than 10,000 lines, so Debian's cron ignores it", Hint: "split it into several files"})
+	}
 	return found
 }
 
-// refusal says why Debian's cron ignores the whole file that has this line, whether or not the line calls dlock.
-func (t Table) refusal(l line) Problem {
-	const ignored = ", so Debian's cron ignores the whole file"
-	_, command := t.cutUser(l.rest)
-	switch {
-	case l.busyBox, t.Format == UserFormat: // Debian's crontab program would not have installed it
-	case l.unterminated:
-		return missingNewline
-	case l.variable != "" && strings.HasSuffix(l.text, "=") && l.variables[l.variable] == "":
-		return Problem{Text: "the variable has no value" + ignored, Hint: `write NAME=""`}
-	case strings.HasPrefix(l.text, "export "):
-		return Problem{Text: "a crontab has no export" + ignored, Hint: "write NAME=VALUE, which cron exports by itself"}
-	case len(command) > longestCommand:
-		return Problem{Text: "the command is longer than 998 bytes" + ignored, Hint: "move the command into a script"}
-	}
-	return Problem{}
-}
-
-var dlockVariable = lazyRegexp(`^DLOCK_[A-Z_]+$`)
+var dlockVariable = lazyRegexp(`^DLOCK_[A-Z\d_]+$`)
 
 // droppedVariable warns about a setting that never reaches dlock.
 func (l line) droppedVariable() Problem {

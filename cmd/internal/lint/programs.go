@@ -17,7 +17,7 @@ const (
 	daemonPath = "/usr/local/sbin:/usr/local/bin:" + cronPath
 )
 
-// presence says whether a line will find a program.
+// presence says whether something exists, such as the program or the user of a line.
 type presence int
 
 const (
@@ -43,6 +43,11 @@ func (l Linter) find(program string, v Variables) presence {
 	return best
 }
 
+// isNoProgram reports false if a word is the name of a program in one of the usual directories.
+func (l Linter) isNoProgram(word string) bool {
+	return l.find(word, Variables(anyVariables).with("PATH", daemonPath)) != present
+}
+
 func (l Linter) searchPath(v Variables) string {
 	if dirs, set := v("PATH"); set {
 		return dirs
@@ -51,7 +56,7 @@ func (l Linter) searchPath(v Variables) string {
 		return daemonPath
 	}
 	if dirs, set := l.inherited("PATH"); set {
-		return dirs + ":" + cronPath // crons differ in which of the two they use
+		return dirs + ":" + cronPath // releases of Ubuntu differ in which of the two they use
 	}
 	return cronPath
 }
@@ -87,19 +92,11 @@ func (c *checker) pathProblem(l line, j job, dlock call) Problem {
 	return p
 }
 
-// missingNameProblem warns if the lock name was probably meant as the command, on the same evidence as dlock run.
+// missingNameProblem warns if the lock name was probably meant as the command.
 func (c *checker) missingNameProblem(run Run, v Variables) Problem {
-	if !run.BareName || run.Name == "" {
-		return Problem{}
+	suspicious := run.NameAfterDash || path.IsAbs(run.Name) // a job may well be named after a program
+	if suspicious && (c.find(run.Name, v) == present || strings.HasPrefix(run.Name, "./")) {
+		return run.NameDoubt
 	}
-	isProgram := c.find(run.Name, v) == present || strings.HasPrefix(run.Name, "./")
-	// Without any "--", a job may well be named after a program, and its command may only exist on another host.
-	suspicious := run.NameAfterDash || (path.IsAbs(run.Name) && c.find(run.Command[0], v) == absent)
-	if !isProgram || !suspicious {
-		return Problem{}
-	}
-	return Problem{
-		Text: "the lock name seems to be missing, so dlock takes the program as the name, and its first argument as the command",
-		Hint: "write the lock name before the --: dlock run [flags] NAME -- COMMAND",
-	}
+	return Problem{}
 }

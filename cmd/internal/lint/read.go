@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/dlock/dlock/internal/held"
@@ -32,15 +33,45 @@ func Read(name string, r io.Reader) (Table, error) {
 
 // ReadFile is Read for a file. If that is one of the host's crontabs, its format is known.
 func (h Host) ReadFile(path string) (Table, error) {
-	t, err := readFile(path)
 	full, _ := filepath.Abs(path)
-	if err == nil && (full == filepath.Join(h.Etc, "crontab") || filepath.Dir(full) == filepath.Join(h.Etc, "cron.d")) {
-		t.Format = SystemFormat
-		t.allUsers = true
-		t.unread = h.whyUnread(full)
-		t.unsafe = h.whyUnsafe(full)
+	if full != filepath.Join(h.Etc, "crontab") && filepath.Dir(full) != filepath.Join(h.Etc, "cron.d") {
+		return readFile(path)
+	}
+	t, err := h.readSystemFile(path, h.system())
+	t.allUsers = true
+	if err == nil && t.looksPersonal() {
+		if personal, _ := h.personalTable(""); t.equals(personal) {
+			return Table{Name: t.Name, Text: t.Text, Format: UserFormat}, nil
+		}
 	}
 	return t, err
+}
+
+func (h Host) readSystemFile(path string, s system) (Table, error) {
+	t, err := readFile(path)
+	t.Format = SystemFormat
+	t.system = s
+	t.unread = h.whyUnread(path)
+	t.unsafe = h.whyUnsafe(path)
+	return t, err
+}
+
+// looksPersonal reports whether a system file has no user column. Many images copy a personal crontab to /etc/cron.d, and
+// install it from there. Cron ignores that copy, but no run is lost.
+func (t Table) looksPersonal() bool {
+	if showsUserColumn(t.Text, func(word string) bool { return t.system.findUser(word) != absent }) {
+		return false
+	}
+	for l := range t.lines(false) {
+		if l.variable == "" && t.userRefusal(l).Text != "" {
+			return true
+		}
+	}
+	return false
+}
+
+func (t Table) equals(other Table) bool {
+	return strings.TrimSpace(t.Text) == strings.TrimSpace(other.Text)
 }
 
 func readFile(path string) (Table, error) {
@@ -54,41 +85,72 @@ func readFile(path string) (Table, error) {
 
 // Host says where a host keeps its cron jobs.
 type Host struct {
-	Etc     string        // the directory with crontab and cron.d
-	Timeout time.Duration // for one table. crontab(1) may wait for a directory server, and a file for its mount
+	Etc      string        // the directory with crontab and cron.d
+	Timeout  time.Duration // for one table. crontab(1) may wait for a directory server, and a file for its mount
+	AllUsers bool          // check every user's lines in Etc
 }
 
 // ThisHost has the usual places.
-var ThisHost = Host{Etc: "/etc", Timeout: 10 * time.Second}
+var ThisHost = Host{Etc: "/etc", Timeout: 10 * time.Second, AllUsers: os.Geteuid() == 0}
 
-// Tables returns the tables that may have lines of the user, and an error for each one that could not be read.
+// Tables returns the user's personal crontab and those of the system, and an error for each one that could not be read.
 func (h Host) Tables(user string) (tables []Table, failures []error) {
-	add := func(name string, format Format, read func(context.Context) (Table, error)) {
-		t, err := h.inTime(name, read)
-		t.Format = format
-		t.Owner = user
-		t.allUsers = false
-		if err == nil {
-			tables = append(tables, t)
-		} else if !isAbsent(err) && (format == UserFormat || activeFile().MatchString(filepath.Base(name))) {
-			failures = append(failures, err)
-		}
+	personal, err := h.personalTable(user)
+	personalUnknown := err != nil && !isAbsent(err)
+	if personalUnknown {
+		failures = append(failures, err)
+	} else if err == nil {
+		tables = append(tables, personal)
 	}
-	add("crontab -l", UserFormat, func(ctx context.Context) (Table, error) { return listCrontab(ctx, user) })
-	paths := []string{filepath.Join(h.Etc, "crontab")}
-	entries, err := os.ReadDir(filepath.Join(h.Etc, "cron.d"))
+	paths, err := h.systemFiles()
 	if err != nil && !isAbsent(err) {
 		failures = append(failures, err)
 	}
+	system := h.system()
+	for _, path := range paths {
+		t, err := h.inTime(path, func(context.Context) (Table, error) {
+			if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
+				return Table{}, fs.ErrNotExist // a pipe or a device is no crontab
+			}
+			return h.readSystemFile(path, system)
+		})
+		if err != nil {
+			if !isAbsent(err) && activeFile().MatchString(filepath.Base(path)) {
+				failures = append(failures, err)
+			}
+			continue
+		}
+		t.Owner = user
+		t.allUsers = h.AllUsers
+		mayBeCopy := (personalUnknown || t.equals(personal)) && t.looksPersonal()
+		if !mayBeCopy {
+			tables = append(tables, t)
+		}
+	}
+	return tables, failures
+}
+
+func (h Host) systemFiles() ([]string, error) {
+	paths := []string{filepath.Join(h.Etc, "crontab")}
+	entries, err := os.ReadDir(filepath.Join(h.Etc, "cron.d"))
 	for _, e := range entries {
-		if !setAside().MatchString(e.Name()) && !e.IsDir() {
+		if !setAside().MatchString(e.Name()) {
 			paths = append(paths, filepath.Join(h.Etc, "cron.d", e.Name()))
 		}
 	}
-	for _, path := range paths {
-		add(path, SystemFormat, func(context.Context) (Table, error) { return h.ReadFile(path) })
-	}
-	return tables, failures
+	return paths, err
+}
+
+// listedReturn matches the carriage returns at the end of a line as Debian's crontab -l prints them. Elsewhere, or after
+// a backslash, \r is more likely to be what the user wrote.
+var listedReturn = lazyRegexp(`(?m)(^|[^\\\n])(\\r)+$`)
+
+func (h Host) personalTable(user string) (Table, error) {
+	t, err := h.inTime("crontab -l", func(ctx context.Context) (Table, error) { return listCrontab(ctx, user) })
+	t.Text = listedReturn().ReplaceAllString(t.Text, "${1}\r")
+	t.Format = UserFormat
+	t.Owner = user
+	return t, err
 }
 
 // noTable matches what crontab -l says if the user has no crontab, or isn't allowed to have one.

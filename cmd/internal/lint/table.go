@@ -10,12 +10,21 @@ type Table struct {
 	Name   string // for messages
 	Text   string
 	Format Format
-	Owner  string // of a table on this host: the user whose lines are checked
+	Owner  string // of a table on this host: the user who reads it
 
-	allUsers bool    // it was named as a FILE, so Owner doesn't limit the lines
-	unsafe   Problem // of its permissions
-	unread   Problem // why cron doesn't read it
+	allUsers    bool    // the lines of other users than Owner are checked too
+	showsColumn bool    // it has EitherFormat, but its lines show that it is meant for /etc
+	system      system  // the host on which it is installed
+	unsafe      Problem // of its permissions
+	unread      Problem // why cron doesn't read it
 }
+
+// covers reports whether the lines of this user are checked.
+func (t Table) covers(user string) bool {
+	return t.Format != SystemFormat || t.allUsers || user == t.Owner
+}
+
+func (t Table) hasUserColumn() bool { return t.Format == SystemFormat || t.showsColumn }
 
 // Format says whether the lines of a table name a user after their schedule.
 type Format int
@@ -36,16 +45,17 @@ const (
 // line is a line that starts a command or sets a variable.
 type line struct {
 	number       int
-	text         string
+	raw          string
+	text         string // without the blanks and carriage returns around it
 	variable     string // the one that it sets
 	schedule     string
 	rest         string // the user, if any, and the command
-	endsInCR     bool
 	unterminated bool
 	busyBox      bool
 
-	variables map[string]string // valid until the next line is read
-	setting   setting           // of those variables
+	variables    map[string]string // valid until the next line is read
+	setting      setting           // of those variables
+	urlVariables []string          // the DLOCK_ variables among them that have been set to a URL
 }
 
 // lines returns the lines that are no comments, except those that a comment exempts.
@@ -53,6 +63,7 @@ func (t Table) lines(busyBox bool) iter.Seq[line] {
 	return func(yield func(line) bool) {
 		variables := map[string]string{}
 		var all setting
+		var urlVariables []string
 		previous := ""
 		rows := strings.Split(strings.TrimPrefix(t.Text, byteOrderMark), "\n")
 		for i := 0; i < len(rows); i++ {
@@ -68,15 +79,19 @@ func (t Table) lines(busyBox bool) iter.Seq[line] {
 			if text == "" || text[0] == '#' {
 				continue
 			}
-			l := line{number: first + 1, text: text, endsInCR: strings.HasSuffix(raw, "\r"), unterminated: i == len(rows)-1, busyBox: busyBox}
+			l := line{number: first + 1, raw: raw, text: text, unterminated: i == len(rows)-1, busyBox: busyBox}
 			if name, value, ok := cutVariable(text); ok {
 				all = all.changed(name, variables[name], value)
 				variables[name] = value
 				l.variable = name
+				if len(urlVariables) < maxURLVariables && isURLVariable(name, value) {
+					urlVariables = append(urlVariables, name)
+				}
 			} else {
 				l.schedule, l.rest = cutSchedule(text)
 			}
 			l.variables, l.setting = variables, all
+			l.urlVariables = urlVariables
 			if !exempt && !yield(l) {
 				return
 			}

@@ -28,8 +28,11 @@ func Ambiguous(args []string) bool {
 	if len(args) > 1 && (args[1] == "--" || args[1] == "-c") {
 		return strings.HasPrefix(args[0], unknownWords)
 	}
-	return len(args) > 0 && strings.HasPrefix(args[0], unknownText)
+	return len(args) > 0 && MayBeFlag(args[0])
 }
+
+// MayBeFlag reports whether an argument begins with something that is only known at run time.
+func MayBeFlag(arg string) bool { return strings.HasPrefix(arg, unknownText) }
 
 // differ reports whether two commands are different, whatever their unknown parts turn out to be.
 func differ(first, second []string) bool {

@@ -21,7 +21,7 @@ func (c call) withInner() []call {
 	return all
 }
 
-// shellText returns the script of a call such as bash -l -c SCRIPT.
+// shellText returns the script of a call such as bash -l -c SCRIPT, and whether all of it is Known.
 func (c call) shellText() (string, bool) {
 	if _, isShell := dialectOf(c.args[0]); !isShell {
 		return "", false

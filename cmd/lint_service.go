@@ -1,0 +1,63 @@
+package cmd
+
+import (
+	"io"
+	"os"
+	"slices"
+
+	"github.com/dlock/dlock/backend/file"
+	"github.com/dlock/dlock/cmd/internal/lint"
+	"github.com/dlock/dlock/cmd/internal/mistakes"
+	"github.com/dlock/dlock/cmd/internal/ui"
+)
+
+// wrongCronService is lint.Linter.WrongService.
+func (a *app) wrongCronService(call lint.Call) lint.Problem {
+	guessed := guessedVariables(call.Environ)
+	if len(guessed) == 0 && !slices.ContainsFunc(call.Args, mistakes.IsServerURL) {
+		return lint.Problem{}
+	}
+	names, ok := a.namesOnDefaultLocks(call)
+	if !ok {
+		return lint.Problem{}
+	}
+	url := ""
+	if i := slices.IndexFunc(names, mistakes.IsServerURL); i >= 0 {
+		url = names[i]
+	}
+	local, explanation := defaultLocksOf(call.User)
+	warning, hint := mistakes.WrongService(url, guessed, local)
+	return lint.Problem{Text: warning, Hint: hint + explanation}
+}
+
+// namesOnDefaultLocks returns the lock names of a call. It reports false unless the call certainly takes or inspects default locks.
+func (a *app) namesOnDefaultLocks(call lint.Call) (names []string, ok bool) {
+	root := newRootCmd(&app{stdout: io.Discard, ui: &ui.Printer{Out: io.Discard}}, call.Args...)
+	found, args, _ := root.Find(call.Args) // after an error, found is root
+	r := cronCall{command: found, variables: call.Variables}
+	s := settings{flags: found.Flags(), env: call.Variables, machineFile: a.settings.machineFile}
+	s.flags.AddFlagSet(found.InheritedFlags())
+	if s.flags.ParseAll(args, r.set) != nil || r.lacks("backend", "backend-file") {
+		return nil, false
+	}
+	names = s.flags.Args()
+	switch {
+	case s.path() != "", !s.usesDefaultLocks():
+	case found.Name() == "run":
+		return names[:min(1, len(names))], !lint.Ambiguous(names)
+	case found.Name() == "acquire", found.Name() == "inspect":
+		return names, !slices.ContainsFunc(names, lint.MayBeFlag)
+	}
+	return nil, false
+}
+
+// defaultLocksOf returns the URL of a user's default locks, or a placeholder with its explanation. Only root's directory is
+// fixed. That of another user depends on their permissions, and looking for it may create it.
+func defaultLocksOf(user string) (url, explanation string) {
+	if user == "root" && os.Geteuid() == 0 {
+		if locks, err := file.Default(); err == nil {
+			return "file://" + locks.Dir, ""
+		}
+	}
+	return "file:///DIR", ", with the directory that dlock doctor shows for the line's user"
+}
