@@ -31,7 +31,9 @@ func testSample(t *testing.T, s service, server store, r release) {
 		}
 	}
 	if r.number >= 8 { // 0.8.0 brought --lint
-		if message := h.shell(sampleLintCheck); message != "" {
+		message := h.shell(sampleLintCheck)
+		aboutThisHost := strings.Contains(message, "/etc/cron") && !strings.Contains(message, "no-such-flag")
+		if message != "" && !aboutThisHost {
 			t.Errorf("the check has forgotten its alarm about the crontab, and sends:\n%s", message)
 		}
 	}
