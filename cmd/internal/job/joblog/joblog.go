@@ -112,7 +112,8 @@ func (f *File) ownOutput() int64 {
 // note appends a line, and returns it. It first ends a line that the command, or an earlier one, has left open.
 func (f *File) note(what string) (line string, err error) {
 	line = fmt.Sprintf("%s%s %s\n", mark, time.Now().Format(time.RFC3339), text.Safe(f.lock+": "+what))
-	if last, _ := readEnd(f.reader, 1); len(last) == 1 && last != "\n" {
+	size := sizeOf(f.reader)
+	if last := read(f.reader, size-1, size); len(last) == 1 && last != "\n" {
 		line = "\n" + line
 	}
 	_, err = f.output.WriteString(line)

@@ -48,9 +48,11 @@ func TestLastLines(t *testing.T) {
 			"no postgres://ann:hunter2@db/x here":  {"no postgres://db/… here"},
 			mark + "2027-01-04 inner: started\nx":  {"x"},
 
-			"PASSWORD=" + strings.Repeat("s", endSize) + "\nend\n": {"end"},
+			"PASSWORD=" + strings.Repeat("s", endSize) + "\nend\n": {"PASSWORD=…", "end"},
 			strings.Repeat("9%\r", endSize) + "failed":             {"failed"},
-			strings.Repeat("s", endSize+1):                         nil,
+			strings.Repeat("s", endSize+1):                         {strings.Repeat("s", headChars) + "…"},
+			"before\n" + strings.Repeat("ü", 1<<20) + "\nafter\n":  {"before", strings.Repeat("ü", headChars) + "…", "after"},
+			strings.Repeat("s", maxLineSize+1):                     nil,
 		} {
 			f, _ := begin(t)
 			write(t, f, output)

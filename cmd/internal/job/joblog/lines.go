@@ -1,8 +1,11 @@
 package joblog
 
 import (
+	"bytes"
+	"fmt"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"unicode"
@@ -10,37 +13,79 @@ import (
 	"github.com/dlock/dlock/internal/secret"
 )
 
-// endSize is how much of a log is read, in bytes.
-const endSize = 16 << 10
+const (
+	endSize     = 16 << 10 // how much of a log is read at a time, in bytes
+	maxLineSize = 4 << 20  // how far back dlock looks for the beginning of a very long line
+	headChars   = 250      // how much of such a line is kept
+	lineEnds    = "\n\r"
+)
 
-// readEnd returns the last n bytes of a file, and their offset. It returns nothing for nil, and after an error.
-func readEnd(f *os.File, n int64) (end string, offset int64) {
+// sizeOf returns 0 for nil, and after an error.
+func sizeOf(f *os.File) int64 {
 	info, err := f.Stat()
 	if err != nil {
-		return "", 0
+		return 0
 	}
-	offset = max(0, info.Size()-n)
-	buffer := make([]byte, info.Size()-offset)
-	if _, err := f.ReadAt(buffer, offset); err != nil {
-		return "", 0
+	return info.Size()
+}
+
+// read returns the bytes between two offsets. It returns nothing for nil, and after an error.
+func read(f *os.File, from, to int64) string {
+	buffer := make([]byte, max(0, to-from))
+	if _, err := f.ReadAt(buffer, from); err != nil {
+		return ""
 	}
-	return string(buffer), offset
+	return string(buffer)
 }
 
 // lastLines returns the clean lines at the end of a file that start at begin or later, without empty ones and those of dlock.
-func lastLines(f *os.File, begin int64) (lines []string) {
-	end, offset := readEnd(f, endSize)
-	if begin >= offset {
-		end = end[min(begin-offset, int64(len(end))):]
-	} else { // the rest of a line could be a secret without its name
-		end = strings.TrimLeftFunc(end, func(r rune) bool { return r != '\n' && r != '\r' })
+// If one line takes up most of that end, its beginning and the lines before it are added.
+func lastLines(f *os.File, begin int64) []string {
+	size := sizeOf(f)
+	lines, from := linesBefore(f, begin, size)
+	if from == begin || size-from > endSize/2 {
+		return lines
 	}
-	for line := range strings.Lines(end) {
+	start, found := startOfLine(f, begin, from)
+	if !found {
+		return lines
+	}
+	earlier, _ := linesBefore(f, begin, start)
+	head := clean(read(f, start, min(from, start+endSize))) // more than is kept, so that the cut disguises no secret
+	head = fmt.Sprintf("%.*s…", headChars, strings.TrimSuffix(head, "…"))
+	return slices.Concat(earlier, []string{head}, lines)
+}
+
+// linesBefore returns the whole lines within endSize before end, and the offset from which it has taken them.
+func linesBefore(f *os.File, begin, end int64) (lines []string, from int64) {
+	from = max(begin, end-endSize)
+	text := read(f, from, end)
+	if from > begin { // the rest of a line could be a secret without its name
+		text = strings.TrimLeftFunc(text, func(r rune) bool { return !strings.ContainsRune(lineEnds, r) })
+		from = end - int64(len(text))
+	}
+	for line := range strings.Lines(text) {
 		if line = clean(line); line != "" && !strings.HasPrefix(line, mark) {
 			lines = append(lines, line)
 		}
 	}
-	return lines
+	return lines, from
+}
+
+// startOfLine returns the offset of the line that ends at end, unless it's longer than maxLineSize.
+func startOfLine(f *os.File, begin, end int64) (start int64, found bool) {
+	buffer := make([]byte, endSize)
+	for to := end; end-to < maxLineSize; to -= endSize {
+		from := max(begin, to-endSize)
+		part := buffer[:to-from]
+		if _, err := f.ReadAt(part, from); err != nil {
+			break
+		}
+		if i := bytes.LastIndexAny(part, lineEnds); i >= 0 || from == begin {
+			return from + int64(i+1), true
+		}
+	}
+	return 0, false
 }
 
 // escapes matches what a terminal obeys: control sequences, control strings such as a window's title, and short sequences.
