@@ -39,25 +39,35 @@ func (a *app) lintHost(o *inspectOptions, service target.Target) status.Linted {
 }
 
 // lintForCheck checks the tables without looking for programs, which could hang and only leads to warnings. It reports false
-// if a file that decides which jobs to expect could not be read.
+// if /etc/environment, which decides which jobs to expect, could not be read.
 func (a *app) lintForCheck(tables []lint.Table, names []string, service target.Target) (report lint.Report, complete bool) {
 	linter := newLinter()
 	environment, err := a.crontabs.Environment()
 	if err != nil {
 		return linter.Check(tables...), false
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), a.crontabs.Timeout)
-	defer cancel()
-	place := watchedPlace{service: service, machineFile: a.settings.machineFile, cronZone: calendar.SystemZone()}
 	linter.Environment = environment
-	linter.Watches = func(run lint.Run, own, inherited lint.Variables) lint.Watch {
+	linter.Watches = a.watches(names, service)
+	return linter.Check(tables...), true
+}
+
+// watches returns lint.Linter.Watches for a check of these locks, or of all.
+func (a *app) watches(names []string, service target.Target) func(run lint.Run, own, inherited lint.Variables) lint.Watch {
+	place := watchedPlace{service: service, machineFile: a.settings.machineFile, cronZone: calendar.SystemZone()}
+	timeout := a.crontabs.Timeout // for each line's backend file, however long the whole crontab takes
+	return func(run lint.Run, own, inherited lint.Variables) lint.Watch {
 		if len(names) > 0 && !slices.Contains(names, run.Name) {
 			return lint.Watch{}
 		}
-		return place.watches(ctx, run, own, inherited)
+		ctx, cancel := context.WithTimeout(context.Background(), timeout)
+		defer cancel()
+		watch := place.watches(ctx, run, own, inherited)
+		if timeout > 0 && ctx.Err() != nil && !watch.Certain {
+			a.ui.Warn("", "--lint timed out reading a job's backend file, so it can't tell whether jobs with their own backend file have started")
+			timeout = 0 // many lines may name the same file
+		}
+		return watch
 	}
-	report = linter.Check(tables...)
-	return report, ctx.Err() == nil
 }
 
 // listNotStarted tells a person which lines the lock service hasn't heard from. Only --notify knows whether they are overdue.

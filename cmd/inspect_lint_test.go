@@ -1,0 +1,33 @@
+package cmd
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/dlock/dlock/cmd/internal/lint"
+	"github.com/dlock/dlock/internal/locks/target"
+)
+
+func TestSlowLintStillExpectsJobs(t *testing.T) {
+	const url = "redis://locks.example"
+	h := newCronHost(t)
+	h.write("backend", url)
+	t.Setenv("TZ", ":/etc/localtime")
+	line := "* * * * * dlock run --cron '* * * * *' --backend-file " + filepath.Join(h.dir, "backend") + " report -- true\n"
+	table, err := lint.Read("crontab", strings.NewReader(line))
+	if err != nil {
+		t.Fatal(err)
+	}
+	synctest.Test(t, func(t *testing.T) {
+		a := app{crontabs: lint.Host{Timeout: time.Second}}
+		linter := newLinter()
+		linter.Watches = a.watches(nil, target.Target{URL: url})
+		time.Sleep(time.Hour)
+		if expected := linter.Check(table).Expected; len(expected) != 1 || expected[0].Unsure {
+			t.Errorf("the check expects %+v", expected)
+		}
+	})
+}
