@@ -48,7 +48,7 @@ func (a *app) notify(o *inspectOptions) error {
 	}
 	self := owner.Self(backend.Run, nil, "")
 	check := alarm.Check{
-		Service: n.serviceName(), Host: alarm.Host{Name: self.Host, PIDNS: self.PIDNS},
+		Service: n.serviceName(), Host: alarm.Host{Name: self.Host, Scope: self.PIDNS},
 		Suggest: a.settings.next, Hide: n.hide, Look: n.check, Explain: n.cause, Deliver: n.deliver,
 	}
 	if o.webhook != nil {
@@ -127,7 +127,7 @@ func (n notifier) check(ctx context.Context, failure error) status.Checked {
 }
 
 func (n notifier) firstStarts() alarm.FirstStarts {
-	starts := alarm.FirstStarts{User: cronUser(), Zone: calendar.SystemZone()}
+	starts := alarm.FirstStarts{Zone: calendar.SystemZone()}
 	if n.files != nil {
 		starts.Store = n.store(n.files, n.jobs.Limits().Address, n.namespace, n.linted.Reader)
 	}

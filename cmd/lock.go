@@ -84,7 +84,7 @@ func (a *app) waitForLocks(service *locks.Service, plan locks.Plan, f *lockFlags
 		case e.outcome == outcomeBusy && acquisition.FileInUse():
 			a.settings.explainFileInUse(e)
 		case e.outcome == outcomeBusy && plan.Periodic():
-			return nil, a.refused(plan.Requests[0].Name, acquisition, failed.Err, *e, signals)
+			return nil, a.refused(plan.Requests[0].Name, acquisition, failed, *e, signals)
 		case e.code == exitLost && plan.Periodic():
 			e.refusal = yielded(acquisition, failed.Err, signals)
 		}

@@ -60,7 +60,9 @@ func breakAndFixLine(t *testing.T, broken, fixed, alarm string, hosts ...string)
 
 	c.write("crontab", check+fixed)
 	c.await("the fixed line to run", func() bool { return len(c.runs()) > 0 })
-	c.skipCalm(receiver)
+	if strings.Contains(alarm, "error") { // a job that never started recovers at once
+		c.skipCalm(receiver)
+	}
 	awaitMessage("1 recovered")
 	all := inbox()
 	messages := strings.Count(all, "checked on") - strings.Count(all, "now watching 1 job (") // the greeting may come by itself

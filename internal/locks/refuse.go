@@ -18,7 +18,11 @@ func (a *Acquisition) Refuse(ctx context.Context, cause error) (schedule.Refusal
 	if busy := busyOf(cause); busy != nil && !a.watched {
 		holders = busy.Holders
 	}
-	return a.jobs[0].Refuse(ctx, holders)
+	name := a.name()
+	if failed, ok := errors.AsType[*acquire.LockError](cause); ok {
+		name = failed.Request.Name
+	}
+	return a.jobs[0].Refuse(ctx, name, holders)
 }
 
 // Yield is schedule.Job.Yield for the error of Take. It returns the zero value unless a job with --cron was superseded.

@@ -11,6 +11,7 @@ import (
 	"github.com/dlock/dlock/internal/backoff"
 	"github.com/dlock/dlock/internal/locks/acquire"
 	"github.com/dlock/dlock/internal/locks/owner"
+	"github.com/dlock/dlock/internal/locks/schedule"
 	"github.com/dlock/dlock/internal/retry"
 )
 
@@ -30,7 +31,12 @@ func (s *Service) Revoke(ctx context.Context, name string, r Revocation) (backen
 	}
 	h, err := backend.Match(st.Holders, func(h backend.Holder) string { return h.Token }, r.Prefix)
 	if err != nil || r.Now || h.Owner.Kind != backend.Detached || h.Owner.MinHold {
-		return s.revoke(context.WithoutCancel(ctx), name, r, h)
+		ctx := context.WithoutCancel(ctx)
+		h, err := s.revoke(ctx, name, r, h)
+		if err == nil && r.Now {
+			_ = schedule.NoteForced(ctx, s.b, st, h.Token) // at worst, the job has to be forgotten twice
+		}
+		return h, err
 	}
 	return h, s.afterSteps(ctx, st, h, ending{say: r.Steps, free: func(ctx context.Context) error {
 		_, err := s.revoke(ctx, name, r, h)

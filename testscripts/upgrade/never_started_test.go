@@ -15,7 +15,7 @@ import (
 )
 
 // TestNeverStartedAlarmDoesNotFlap lets today's check and that of the latest release take turns, as the same user on the
-// same host. Up to 0.9.0, a check reads the same crontab without finding that a job has never started.
+// same host. Seven jobs never start, and two more lines have errors, which is more than 0.10.0 has places for.
 func TestNeverStartedAlarmDoesNotFlap(t *testing.T) {
 	t.Parallel()
 	integration.NeedsNamespaces(t)
@@ -24,6 +24,12 @@ func TestNeverStartedAlarmDoesNotFlap(t *testing.T) {
 	if list := releases(t); list[len(list)-1].inHistory() {
 		old = list[len(list)-1].program(t)
 	}
+	t.Run("the release reports first", func(t *testing.T) { testNeverStarted(t, old, true) })
+	t.Run("today's dlock reports first", func(t *testing.T) { testNeverStarted(t, old, false) })
+}
+
+func testNeverStarted(t *testing.T, old string, releaseFirst bool) {
+	t.Parallel()
 	server, clock := redistest.StartWithClock(t)
 	before, now := host{t, old, server.URL()}, host{t, today, server.URL()}
 
@@ -34,33 +40,49 @@ func TestNeverStartedAlarmDoesNotFlap(t *testing.T) {
 		check(t, os.WriteFile(filepath.Join(dir, "crontab"), []byte("#!/bin/sh\ncat <<END\n"+table+"END\n"), 0o700))
 	}
 	var ahead time.Duration
-	sends := func(want string, hosts ...host) {
-		t.Helper()
+	sent := func(hosts ...host) (messages string) {
 		for _, h := range hosts {
-			m := h.shell(`unshare -m sh -ec 'mount --bind "$0" /var/lib; PATH=$0:$PATH dlock inspect --check --lint --notify cat 2>&1' ` + dir)
-			if !strings.Contains(m, want) || (want == "" && m != "") {
-				t.Fatalf("want %q, but %s has sent:\n%s", want, h.program, m)
-			}
+			messages += h.shell(`unshare -m sh -ec 'mount --bind "$0" /var/lib; PATH=$0:$PATH dlock inspect --check --lint --notify cat 2>&1' ` + dir)
 			ahead += 16 * time.Minute // enough for a recovery
 			clock.Set(ahead)
 		}
+		return messages
 	}
-	for _, name := range strings.Fields("a b c d") {
+	want := func(messages string, count int, part string) {
+		t.Helper()
+		if strings.Count(messages, part) != count {
+			t.Fatalf("want %d of %q in:\n%s", count, part, messages)
+		}
+	}
+	const names = "a b c d e f g"
+	for name := range strings.FieldsSeq(names) {
 		addLine("cd /missing && dlock run --cron '* * * * *' --max-late 1s " + name + " -- true")
 	}
+	addLine("dlock run --no-such-flag x -- true")
+	addLine("dlock run y -c 'date +%F'")
 	now.want(0, "run", "--once-per=7d", "healthy", "true")
-	sends("now watching 1 job (", now)
+	want(sent(before), 1, "now watching 1 job, 2 new alarms (") // only the release has seen the lines before they are due
 	overdue := time.Now().Add(calendar.Early).Truncate(time.Minute).Add(time.Minute + time.Second)
 	time.Sleep(time.Until(overdue))
-	sends("3 new alarms", now)
-	sends("", before, before, before, now)
 
-	addLine("dlock run --no-such-flag e -- true")
-	sends("1 new alarm", before)
-	sends("", now, before, before, now)
+	var alarms string
+	if releaseFirst {
+		alarms = sent(before)
+	}
+	alarms += sent(now)
+	for name := range strings.FieldsSeq(names) {
+		want(alarms, 1, ": "+name+": never started")
+	}
+	if !releaseFirst {
+		want(sent(before), 0, "recovered") // 0.10.0 repeats the alarms for which it has places
+	}
+	want(sent(now, before, before, before, before, before, now, now, before), 0, "dlock")
 
-	before.shell("for name in a b c d; do dlock run --once-per=7d $name true; done")
-	sends("", now)
-	sends("3 recovered", now)
-	sends("", before, now)
+	addLine("dlock run --cron never z -- true") // with 0.10.0, this takes the place of a job
+	want(sent(now), 1, "dlock: 1 new alarm")
+	want(sent(before, now, before, now), 0, "dlock")
+
+	before.shell("for name in " + names + "; do dlock run --once-per=7d $name true; done")
+	want(sent(before, now), 1, "dlock: 7 recovered")
+	want(sent(before, before, now), 0, "dlock")
 }

@@ -71,3 +71,16 @@ func TestLintAlarmsHideNoOthers(t *testing.T) {
 		f.want("1 new alarm, 5 recovered, 1 alarm still open")
 	})
 }
+
+func TestRootAndTheLinesUserShareALintAlarm(t *testing.T) {
+	simulate(t, func(f *fleet) {
+		for _, broken := range [][]string{{"report"}, nil} {
+			f.pass(2*time.Hour, func(time.Duration) {
+				for _, uid := range []int{0, 33} {
+					f.must(f.check(0, jobSucceeded.With(linted(uid, broken...))))
+				}
+			})
+		}
+		f.want("1 new alarm", "1 recovered")
+	})
+}

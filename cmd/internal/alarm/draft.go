@@ -17,8 +17,8 @@ type draft struct {
 	format  Format
 	subject string
 
-	greeting, unlisted, listAll, hints part
-	alarms, ended, open                section
+	greeting, listAll, hints part
+	alarms, ended, open      section
 }
 
 // part has lines, of which the message shows the first ones.
@@ -63,7 +63,7 @@ func (s section) lines(title string) (lines []string) {
 }
 
 func (d *draft) String() string {
-	lines := slices.Concat([]string{d.subject}, d.alarms.lines("More alarms"), d.unlisted.lines[:d.unlisted.shown], d.ended.lines("More ended alarms"))
+	lines := slices.Concat([]string{d.subject}, d.alarms.lines("More alarms"), d.ended.lines("More ended alarms"))
 	if d.open.brief > 0 && len(d.alarms.items)+len(d.ended.items) > 0 {
 		lines = append(lines, "Still open:")
 	}

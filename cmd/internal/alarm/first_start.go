@@ -21,7 +21,6 @@ import (
 // each host remembers since when it has been waiting for it.
 type FirstStarts struct {
 	Store Store          // on this host, or nil
-	User  string         // whose crontabs are checked
 	Zone  *time.Location // cron's
 }
 
@@ -48,7 +47,7 @@ func (f FirstStarts) Add(ctx context.Context, seen status.Checked, r status.Repo
 			seen.Linted.Undecided = append(seen.Linted.Undecided, w.Subject)
 		} else if now.Sub(w.due) >= late && !reported[w.Name] {
 			reported[w.Name] = true
-			seen.Findings = append(seen.Findings, f.finding(w, now))
+			seen.Findings = append(seen.Findings, w.finding(now))
 		}
 	}
 	return seen, nil
@@ -98,13 +97,13 @@ func (f FirstStarts) keyOf(line status.CronLine) string {
 	return base64.RawURLEncoding.EncodeToString(sum[:6])
 }
 
-func (f FirstStarts) finding(w wait, now time.Time) status.Finding {
+func (w wait) finding(now time.Time) status.Finding {
 	const hint = "  hint: to see why, read cron's mail, or run the whole line as %s with the crontab's variables. " +
 		"Look for a failing cd or >>, and for warnings from: dlock lint"
 	return status.Finding{
 		Lock: w.Position, Text: w.Describe("never started") + ": its first run was due " + w.due.Format(status.ScheduledTime),
 		Kind: status.Problem, OnlyHere: true, Mistake: neverStartedRule + w.Subject, Ago: now.Sub(w.due),
-		Log: []string{fmt.Sprintf(hint, f.User)},
+		Log: []string{fmt.Sprintf(hint, w.User)},
 	}
 }
 

@@ -3,6 +3,7 @@ package alarm
 import (
 	"context"
 	"encoding/json"
+	"slices"
 
 	"github.com/dlock/dlock/internal/locks/schedule"
 )
@@ -59,6 +60,11 @@ func hasAlarms(ctx context.Context, store Store) bool {
 	stored, err := store.Load(ctx)
 	m := decode(stored.Text, 0)
 	return err == nil && (len(m.Open) > 0 || m.Ahead)
+}
+
+// hadOutage reports whether the previous check on this host couldn't use the lock service. It accepts nil.
+func (l *ledger) hadOutage() bool {
+	return l != nil && slices.ContainsFunc(l.memory.Open, func(e entry) bool { return e.isOutage() && e.Clear == 0 })
 }
 
 // store reports false if another check has written meanwhile.

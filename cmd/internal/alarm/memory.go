@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -24,7 +23,14 @@ type memory struct {
 	Open     []entry `json:"open,omitempty"`
 	Rest     rest    `json:"rest,omitzero"`
 
-	unknown stored.Unknown
+	overflow overflow
+	unknown  stored.Unknown
+}
+
+// storedMemory is a memory whose jobs that never started have been moved from Open to their own field.
+type storedMemory struct {
+	memory
+	Never neverField `json:"never,omitzero"`
 }
 
 // topic is what one alarm is about. The jobs of a lock and its problems are apart, since they end by different rules.
@@ -61,6 +67,14 @@ func (t topic) name() string {
 	return strings.TrimSuffix(t.Lock, zoneSuffix)
 }
 
+// concerns reports whether the topic is about this lock or its crontab line.
+func (t topic) concerns(lock string) bool {
+	if t.isCrontab() {
+		return status.IsSubjectOf(t.subject(), lock)
+	}
+	return strings.TrimSuffix(t.Lock, zoneSuffix) == lock
+}
+
 func (t topic) isOutage() bool { return t.Unsteady && t.Lock == "" }
 
 // entry is an alarm whose end has not been delivered.
@@ -73,12 +87,14 @@ type entry struct {
 	// Of a problem that only one host can see:
 	Witness Host    `json:"w,omitzero"`
 	Seen    seconds `json:"s,omitempty"`
+
+	alsoInOpen bool // of a job that never started: 0.10.0 has stored it in "open", and would repeat the alarm if it left
 }
 
-// Host is the place of a check. It decides which processes the check can see.
+// Host is the place of a check. It decides which processes and crontabs the check can see.
 type Host struct {
 	Name  string `json:"h"`
-	PIDNS string `json:"n,omitempty"` // for a crontab, status.Linted.Reader
+	Scope string `json:"n,omitempty"` // its PID namespace or, for a crontab, status.Linted.Reader
 }
 
 func (e entry) hasWitness() bool { return e.Witness != Host{} }
@@ -116,12 +132,17 @@ func restOf(faults []fault) rest {
 
 // decode reads a memory. A damaged one counts as empty, which only repeats messages. Times in the future become now, so
 // that a clock that was set back delays nothing.
-func decode(text []byte, now seconds) (m memory) {
-	unknown, err := stored.Unmarshal(text, &m)
+func decode(text []byte, now seconds) memory {
+	var s storedMemory
+	unknown, err := stored.Unmarshal(text, &s)
 	if err != nil {
 		return memory{}
 	}
+	m := s.memory
 	m.unknown = unknown
+	m.Open = withGroups(m.Open, s.Never.Groups)
+	m.overflow = s.Never.Overflow
+	m.overflow.Seen = min(m.overflow.Seen, now)
 	m.Reminded = min(m.Reminded, now)
 	for i := range m.Open {
 		e := &m.Open[i]
@@ -133,13 +154,21 @@ func decode(text []byte, now seconds) (m memory) {
 }
 
 func (m memory) encode() []byte {
-	text, _ := stored.Marshal(m, m.unknown) // numbers and strings cannot fail
+	s := storedMemory{memory: m, Never: m.neverField()}
+	s.Open = slices.DeleteFunc(slices.Clone(m.Open), entry.onlyInGroup)
+	text, _ := stored.Marshal(s, m.unknown) // numbers and strings cannot fail
 	return text
 }
 
+func (m memory) neverField() neverField { return neverField{groupsOf(m.Open), m.overflow} }
+
+// find returns the entry of a topic. If there is none, the result still says what is known to be delivered.
 func (m memory) find(t topic) (entry, bool) {
 	if i := slices.IndexFunc(m.Open, func(e entry) bool { return e.topic == t }); i >= 0 {
 		return m.Open[i], true
+	}
+	if m.overflow.has(t) {
+		return entry{topic: t, Kinds: status.Problem}, false
 	}
 	return entry{topic: t}, false
 }
@@ -161,23 +190,39 @@ func (m memory) with(entries []entry) memory {
 		switch {
 		case e.Lock == "", e.topic == degraded:
 			return 0
+		case e.isNeverStarted(): // after the lint errors, since 0.9.0 keeps only the first crontab entries
+			return 2
 		case e.hasWitness():
 			return 1
 		case e.Unsteady:
-			return 2
+			return 3
 		}
-		return 3
+		return 4
 	}
-	m.Open = nil
-	room := schedule.AlarmRoom - headSize - len(m.unknown)
-	for _, e := range slices.SortedStableFunc(slices.Values(withFewCrontabs(entries)), func(a, b entry) int { return cmp.Compare(rank(a), rank(b)) }) {
-		text, _ := json.Marshal(e) // as in encode
-		if room -= len(text) + len(","); room < 0 {
-			break
+	m = m.withNeverStarted(entries)
+	room := m.roomInOpen()
+	m.Open = slices.DeleteFunc(m.Open, func(e entry) bool { return e.alsoInOpen }) // they return below
+	others := slices.DeleteFunc(withFewLintErrors(entries), entry.onlyInGroup)
+	slices.SortStableFunc(others, func(a, b entry) int { return cmp.Compare(rank(a), rank(b)) })
+	for _, e := range others {
+		room -= jsonSize(e) + len(",")
+		if room >= 0 {
+			m.Open = append(m.Open, e)
+		} else if e.alsoInOpen {
+			e.alsoInOpen = false
+			m.Open = append(m.Open, e)
 		}
-		m.Open = append(m.Open, e)
 	}
 	return m
+}
+
+// roomInOpen returns how many bytes the other fields leave. 0.10.0 gets the same result, so both keep the same entries.
+func (m memory) roomInOpen() int {
+	room := schedule.AlarmRoom - headSize - len(m.unknown)
+	if size := jsonSize(storedMemory{Never: m.neverField()}); size > len("{}") {
+		room -= size
+	}
+	return room
 }
 
 // awaiting returns the memory with the topics of these entries added. Their findings still count as news, but their end
@@ -208,6 +253,7 @@ func (m memory) marked(next memory) memory {
 func (m memory) onlyOutage() memory {
 	m.Open = slices.DeleteFunc(slices.Clone(m.Open), func(e entry) bool { return !e.isOutage() })
 	m.Rest = rest{}
+	m.overflow = overflow{}
 	m.Ahead = false
 	return m
 }

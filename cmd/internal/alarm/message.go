@@ -38,10 +38,6 @@ func (c Check) message(n news, jobs map[string]int) string {
 		listAll += " --lint"
 	}
 	d.listAll.lines = []string{c.clean("To list all findings: " + c.Suggest(listAll))}
-	if n.moreNeverStarted > 0 && !n.reminder {
-		count := text.Plural(n.moreNeverStarted, "more job")
-		d.unlisted.lines = []string{c.clean(count + " never started. For a list, run this in a terminal: " + c.Suggest(listAll))}
-	}
 	changed := c.items(n.changed)
 	suspects := min(len(changed), max(n.restGrown, mostSuspects))
 	d.alarms.items = append(c.items(n.alarms), changed[:suspects]...)
@@ -63,7 +59,6 @@ func (c Check) message(n news, jobs map[string]int) string {
 	}
 	d.lead()
 	d.grow(&d.greeting.shown, len(d.greeting.lines))
-	d.grow(&d.unlisted.shown, len(d.unlisted.lines))
 	d.grow(&d.listAll.shown, len(d.listAll.lines))
 	d.fill(c.hints, &d.alarms, &d.ended)
 	d.fill(c.hints, &d.open)
@@ -160,6 +155,8 @@ func (e endedAlarm) describe() (words string) {
 	switch {
 	case e.how == forgotten:
 		words = "no longer watched: the lock service has no record of this job any more"
+	case e.how == unobserved && e.isNeverStarted():
+		words = "no longer watched: the job still hasn't run, but its line was removed or changed, or " + e.Witness.Name + " has stopped checking it"
 	case e.how == unobserved && e.hasWitness():
 		words = "no longer watched: only " + e.Witness.Name + " could see the problem, and that host has stopped checking"
 	case e.how == unobserved:
@@ -171,7 +168,7 @@ func (e endedAlarm) describe() (words string) {
 	case e.topic == degraded:
 		words = "recovered: all its servers are working again"
 	case e.isNeverStarted():
-		words = "recovered: the job has now started, another alarm has replaced this one, or its line on " + e.Witness.Name + " was changed or removed"
+		words = "recovered: the job has now started"
 	case e.isCrontab():
 		words = "recovered: dlock lint no longer finds this error on " + e.Witness.Name
 	case e.name() != e.Lock:

@@ -67,6 +67,7 @@ const (
 	recovered
 	forgotten  // the lock service no longer knows the job
 	unobserved // no check looks at it any longer
+	superseded // its job has an alarm for a bad run, so it ends without a message
 )
 
 type endedAlarm struct {
@@ -87,9 +88,8 @@ type news struct {
 	restGrown int     // negative if there are fewer
 
 	// These alone cause no message.
-	open             []fault
-	elsewhere        []entry // problems that only another host can see
-	moreNeverStarted int     // the open jobs that have never started, and have no room for an alarm of their own
+	open      []fault
+	elsewhere []entry // problems that only another host can see
 }
 
 func (n news) isEmpty() bool {
@@ -110,9 +110,6 @@ func (s sight) seesJobs() bool { return s.Jobs != nil }
 func (s sight) compare(old memory) (n news, next memory) {
 	faults := faultsOf(s.Findings)
 	remind := old.reminderDue(s.now)
-	if hidesNeverStarted(old.Open, faults) {
-		remind = old.reminderDue(s.now + reminderLead)
-	}
 	var entries []entry
 	for _, e := range old.Open {
 		if old.Marked { // the last message may have told its end
@@ -123,6 +120,9 @@ func (s sight) compare(old memory) (n news, next memory) {
 			continue
 		}
 		e, how := s.notFound(e, remind)
+		if how == superseded {
+			continue
+		}
 		if how != notEnded {
 			n.ended = append(n.ended, endedAlarm{e, how, s.GoodRuns[e.Lock]})
 			continue
@@ -133,12 +133,13 @@ func (s sight) compare(old memory) (n news, next memory) {
 		}
 	}
 	for _, f := range old.unlisted(faults) {
-		if !f.isNeverStarted() || admitsNeverStarted(entries, faults) {
-			entries = append(entries, s.found(entry{topic: f.topic}, f))
-		}
+		entries = append(entries, s.found(entry{topic: f.topic}, f))
 	}
 	next = old.with(entries)
 	next.Marked = false
+	if s.nobodyWaitsSince(next.overflow.Seen) {
+		next.overflow = overflow{}
+	}
 	if s.seesJobs() {
 		next.Rest = restOf(next.unlisted(s.asCounted(faults, old)))
 	}
@@ -158,10 +159,7 @@ func (s sight) classify(n *news, faults []fault, old, next memory) {
 		e, listed := old.find(f.topic)
 		_, hasRoom := next.find(f.topic)
 		inDigest := wasFull && !listed && f.countsInDigest()
-		wouldRepeat := f.onlyHere() && !hasRoom // at each check, so it waits for the reminder
-		if wouldRepeat && f.isNeverStarted() {
-			n.moreNeverStarted++
-		}
+		wouldRepeat := f.onlyHere() && !hasRoom && !f.isNeverStarted() // at each check, so it waits for the reminder
 		switch {
 		case inDigest && present != old.Rest:
 			n.changed = append(n.changed, f)
@@ -178,10 +176,7 @@ func (s sight) classify(n *news, faults []fault, old, next memory) {
 
 // found returns the entry of a fault that is present.
 func (s sight) found(e entry, f fault) entry {
-	if f.failsLongRun(e.Kinds) {
-		e.Kinds |= status.FailedLong
-	}
-	e.Kinds |= f.kinds()
+	e.Kinds |= f.kinds() | f.longRunKinds(e.Kinds)
 	e.Clear = 0
 	e.Since = cmp.Or(e.Since, s.now)
 	if f.topic == degraded {
@@ -201,12 +196,14 @@ func (s sight) notFound(e entry, remind bool) (entry, ending) {
 	switch {
 	case !e.isOutage() && !s.seesJobs(), s.mayBeCopy(e):
 		return e, notEnded
+	case e.isNeverStarted():
+		return s.notOverdue(e)
 	case ofOtherHost, isOwnJob:
 		if remind && s.now.since(e.Seen) >= witnessGone {
 			return e, unobserved
 		}
 		return e, notEnded
-	case s.mayOverlook(e.topic):
+	case e.isLintError() && s.Linted.Partial:
 		e.Clear = 0
 		e.Seen = s.now
 		return e, notEnded
@@ -215,6 +212,8 @@ func (s sight) notFound(e entry, remind bool) (entry, ending) {
 		return e, notEnded
 	case e.Unsteady && s.now.since(e.Clear) < calm:
 		return e, notEnded
+	case e.Unsteady && s.isFailing(e.topic):
+		return e, superseded
 	case e.Unsteady, e.Lock == "":
 		return e, recovered
 	case slices.ContainsFunc(s.Findings, func(f status.Finding) bool { return topicOf(f).Lock == e.Lock }):
@@ -225,6 +224,13 @@ func (s sight) notFound(e entry, remind bool) (entry, ending) {
 		return e, forgotten
 	}
 	return e, recovered
+}
+
+// isFailing reports whether the job of a topic is reported for a bad or missing run, so that "recovered" would be untrue.
+func (s sight) isFailing(t topic) bool {
+	return slices.ContainsFunc(s.Findings, func(f status.Finding) bool {
+		return f.Kind&(status.AnyFailure|status.Missed) != 0 && t.concerns(f.Lock)
+	})
 }
 
 // reminderDue reports whether a day has passed since the last reminder and since the oldest alarm.

@@ -16,8 +16,9 @@ import (
 // timedRun is a run with --warn-after and --retry-failed, which holds its lock while the fleet checks.
 type timedRun struct {
 	*fleet
-	req backend.Request
-	job *schedule.Job
+	req   backend.Request
+	job   *schedule.Job
+	asked time.Time
 }
 
 func (f *fleet) askTimed(name string, period calendar.Period, warnAfter time.Duration) timedRun {
@@ -25,7 +26,7 @@ func (f *fleet) askTimed(name string, period calendar.Period, warnAfter time.Dur
 	req := backend.Request{Name: name, Token: fmt.Sprint(f.jobs.tokens), Owner: backend.Owner{Kind: backend.Run, Host: "db1"}}
 	job, err := schedule.Ask(&f.jobs, req, nil, schedule.Options{Period: period, RetryFailed: true, WarnAfter: warnAfter})
 	f.must(err)
-	return timedRun{f, req, job}
+	return timedRun{f, req, job, time.Now()}
 }
 
 func (r timedRun) lock() *backend.Status {
@@ -42,7 +43,7 @@ func (r timedRun) start() timedRun {
 }
 
 func (r timedRun) end(exitCode int) {
-	r.must(r.job.Finish(r.t.Context(), &backend.Result{ExitCode: exitCode}))
+	r.must(r.job.Finish(r.t.Context(), &backend.Result{ExitCode: exitCode, Took: time.Since(r.asked)}))
 	r.lock().Holders = nil
 }
 

@@ -21,8 +21,10 @@ type Health struct {
 	Success   *backend.LastRun
 	Refused   *backend.LastRun // the newest refused start. It has no result
 	Unstarted *backend.LastRun // the newest start since Last that was due, but could not start the command
+	Lost      bool             // Unstarted is instead the end of a failed run, whose start the service has lost
 	Running   bool
-	Blocked   bool // it is due, and a start since Last was refused
+	Blocked   bool   // it is due, and a start since Last was refused
+	BusyLock  string // that of Refused; see Event
 
 	WarnAfter time.Duration // the --warn-after of Last while it is Running, or 0
 
@@ -44,6 +46,8 @@ type Event struct {
 	backend.LastRun
 	Kind    EventKind
 	Running bool
+
+	BusyLock string // of a refusal. Empty if it was the job's own lock, or isn't known
 
 	// Of a gap:
 	Due      time.Time     // its first scheduled time. Zero for --once-per, where Ago is the end of its last period
@@ -101,12 +105,16 @@ func (j storedJob) health(lock backend.Status) Health {
 		h.In = -h.Last.Ago
 	}
 	for _, e := range unanswered {
-		if e.Kind == Unstarted {
-			h.Unstarted = cmp.Or(h.Unstarted, new(e.run(now)))
-			h.Log = nil
-		} else {
+		if e.Kind == Refused {
 			h.Blocked = true
+		} else if h.Unstarted == nil {
+			h.Unstarted = new(e.run(now))
+			h.Lost = e.isLostRun()
+			h.Log = nil
 		}
+	}
+	if h.Lost {
+		h.In = min(h.In, -h.Unstarted.Ago) // its period is unused
 	}
 	return h
 }
@@ -115,8 +123,9 @@ func (h *Health) addEvents(events []Event) {
 	h.Events = events
 	for _, e := range events {
 		switch {
-		case e.Kind == Refused:
-			h.Refused = cmp.Or(h.Refused, &e.LastRun)
+		case e.Kind == Refused && h.Refused == nil:
+			h.Refused = &e.LastRun
+			h.BusyLock = e.BusyLock
 		case e.Kind == Missed && e.EndedAgo < gapShown:
 			h.Gap = cmp.Or(h.Gap, &e)
 		case e.Kind == Ran && e.Succeeded():
@@ -148,7 +157,10 @@ func (j storedJob) events(lock backend.Status) (events []Event) {
 		if !slices.Contains([]EventKind{Ran, Refused, Missed, Unstarted}, e.Kind) {
 			continue
 		}
-		shown := Event{LastRun: e.run(now), Kind: e.Kind, EndedAgo: now.Sub(e.ended().time())}
+		shown := Event{LastRun: e.run(now), Kind: e.Kind, BusyLock: string(e.Busy), EndedAgo: now.Sub(e.ended().time())}
+		if e.isLostRun() {
+			shown.Kind = Lost
+		}
 		if e.Scheduled {
 			shown.Due = e.At.time()
 		}

@@ -19,7 +19,7 @@ func (j *Job) Unstarted(ctx context.Context, exitCode int, nameInDoubt bool) err
 		if nameInDoubt && len(rec.group()) == 0 {
 			return nil
 		}
-		rec.noteUnstarted(r, exitCode)
+		rec.noteUnused(r, rec.unstarted(r, exitCode))
 		return nil
 	})
 }
@@ -42,7 +42,7 @@ func (j *Job) Undo(ctx context.Context, exitCode int) error {
 		rec.Starts = slices.DeleteFunc(rec.Starts, j.isOwn)
 		noted = r.Started.Sub(j.started) >= settled
 		if noted {
-			rec.noteUnstarted(r, exitCode)
+			rec.noteUnused(r, rec.unstarted(r, exitCode))
 		}
 		return nil
 	}
@@ -53,11 +53,15 @@ func (j *Job) Undo(ctx context.Context, exitCode int) error {
 	return j.update(ctx, j.limit, withdraw) // the start may have settled while the write was on its way
 }
 
-// noteUnstarted stores that r did not start its command. The check reports that unless the period has a run.
-func (rec *record) noteUnstarted(r request, exitCode int) {
-	usedBy, _ := r.runOfPeriod(rec.Starts) // with a wrong clock, the period counts as having no run
+func (rec record) unstarted(r request, exitCode int) event {
 	e := rec.notRun(r, Unstarted)
 	e.ExitCode = exitCode
+	return e
+}
+
+// noteUnused stores why r has left its period unused. The check reports that unless the period has a run.
+func (rec *record) noteUnused(r request, e event) {
+	usedBy, _ := r.runOfPeriod(rec.Starts) // with a wrong clock, the period counts as having no run
 	rec.expire(r.Started)
 	if usedBy != nil {
 		e.Until = 0

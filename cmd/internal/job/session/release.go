@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -10,6 +11,9 @@ import (
 	"github.com/dlock/dlock/internal/boottime"
 	"github.com/dlock/dlock/internal/held"
 )
+
+// abandonAfter ends the wait for a file system that hangs, since that ignores the context.
+const abandonAfter = 100 * time.Millisecond
 
 // release releases all locks at the same time, and reports failures. exitCode is nil if no command ran. lost is the
 // result of watchLosses, or nil.
@@ -48,7 +52,18 @@ func (s *session) releaseOne(hurry context.Context, l Lock, exitCode *int, lost 
 	if err != nil && lost == nil {
 		s.events.ReleaseFailed(l.Name, err, l.Lease())
 	}
+	if ran != nil && errors.Is(cmp.Or(lost, err), backend.ErrLost) {
+		s.recordLoss(hurry, l, ran.ExitCode)
+	}
 	return err
+}
+
+// recordLoss leaves a trace of a failed run, in case the service has lost its data. The user already knows that the lock
+// was lost, so an error adds nothing.
+func (s *session) recordLoss(ctx context.Context, l Lock, exitCode int) {
+	if exitCode > 0 && !s.IgnoreLoss {
+		_, _ = held.Await(ctx, abandonAfter, func() (none struct{}, _ error) { return none, l.Schedule.NoteLost(ctx, exitCode) })
+	}
 }
 
 // releaseAfter releases a lock under which the command ran. A lock of --also keeps the last run of its periodic job.
@@ -65,7 +80,6 @@ func (s *session) releaseAfter(hurry context.Context, l Lock, ran *backend.Resul
 
 // record stores how a periodic job has ended, or gives the period and the number back if the command did not start.
 func (s *session) record(hurry context.Context, l Lock, ran *backend.Result) {
-	const abandonAfter = 100 * time.Millisecond // a file system that hangs ignores the context
 	_, err := held.Await(hurry, abandonAfter, func() (none struct{}, _ error) {
 		if ran == nil {
 			l.Sequence.Undo(hurry)

@@ -24,6 +24,7 @@ func IsUnknown(s backend.Status) bool { return !s.Listed() && s.Fence == 0 && le
 type Checked struct {
 	Findings []Finding         // those of one lock follow each other
 	Jobs     map[string]int    // the number of watched jobs of each lock. A named lock has at least one
+	Periodic []string          // the locks that have a periodic job
 	Own      []string          // the locks of the jobs under which the check runs
 	GoodRuns map[string]string // for the recovery message of each lock: when and where it last ran successfully
 	Degraded []string          // the locks that were read while some servers didn't work
@@ -50,6 +51,9 @@ func (r Report) Check(suggest Suggester) Checked {
 		}
 		jobs := periodicJobs(s)
 		c.GoodRuns[s.Name] = r.goodRun(s, jobs)
+		if len(jobs) > 0 {
+			c.Periodic = append(c.Periodic, s.Name)
+		}
 		for _, job := range jobs {
 			if job.Running && runsUnder(s) {
 				c.Own = append(c.Own, s.Name)

@@ -22,7 +22,10 @@ func (r Report) jobFinding(s backend.Status, job schedule.Health, suggest Sugges
 	f := Finding{
 		Lock: s.Name, Kind: result.kind(), Subject: job.Period, Ago: job.Events[0].Ago,
 		Hints: r.hints(s, job, suggest), Log: describeLog(job.Log),
-		LatestFailed: job.Failed() && !mayRunTooLong(job),
+		LatestRun: latestRun(job),
+	}
+	if f.LatestRun == Overlapping && !runsTooLong(s, job) { // otherwise that finding has the hint
+		f.Log = append(f.Log, stopHint(s, suggest))
 	}
 	if job.Overdue {
 		f.Ago = -job.In
@@ -35,11 +38,50 @@ func (r Report) jobFinding(s backend.Status, job schedule.Health, suggest Sugges
 		word = "failed repeatedly"
 	}
 	f.Text = fmt.Sprintf("%s (%s): %s", word, scheduleOf(job), strings.Join(r.troubles(s, job), "; "))
-	if job.Last == nil {
+	if hasNeverRun(job) {
 		f.Text += "; if it was added by mistake: " + suggest("forget", s.Name)
 	}
 	return f
 }
+
+// latestRun returns Finding.LatestRun.
+func latestRun(job schedule.Health) Kind {
+	switch {
+	case job.Overdue && job.Running:
+		return Overlapping
+	case mayRunTooLong(job):
+		return 0
+	case job.Unstarted != nil:
+		return Failed
+	case job.Failed():
+		return resultOfRun(*job.Ended).kind()
+	case failureCausedGap(job):
+		return resultOfRun(*lastFailure(job)).kind()
+	}
+	return 0
+}
+
+// lastFailure returns the newest run that has failed or crashed, or nil if the history has none.
+func lastFailure(job schedule.Health) *backend.LastRun {
+	for _, e := range job.Events {
+		if e.Kind == schedule.Ran && !e.Running && !e.Succeeded() {
+			return &e.LastRun
+		}
+	}
+	return nil
+}
+
+// failureCausedGap reports whether that run was still going when the job was missed. A frequent job may succeed again before
+// any check has seen the failure.
+func failureCausedGap(job schedule.Health) bool {
+	run := lastFailure(job)
+	if job.Gap == nil || run == nil || run.Result == nil {
+		return false
+	}
+	return run.Ago > job.Gap.Ago && run.Ago-run.Result.Took < job.Gap.Ago
+}
+
+func hasNeverRun(job schedule.Health) bool { return job.Last == nil && !job.Lost }
 
 // describeLog returns Finding.Log. The text of the finding ends with the run and its host.
 func describeLog(log *schedule.Log) []string {
@@ -64,8 +106,10 @@ func (r Report) zoneFinding(s backend.Status, start backend.LastRun, suggest Sug
 }
 
 func (r Report) hints(s backend.Status, job schedule.Health, suggest Suggester) (h Hints) {
-	if job.Overdue && job.Running {
-		h.Hangs = "if the previous run is stuck, stop it: " + suggest("release --force", s.Name)
+	if cause := causeOfGap(job); job.Blocked && !job.Running {
+		h.Busy = busyHint(s, job.BusyLock, suggest)
+	} else if cause != nil && cause.Kind == schedule.Refused {
+		h.Busy = busyHint(s, cause.BusyLock, suggest)
 	}
 	if (job.Failed() || job.Overdue) && !job.Running {
 		h.Repeat = RepeatHint(suggest)
@@ -81,10 +125,18 @@ func (r Report) hints(s backend.Status, job schedule.Health, suggest Suggester) 
 	if absent {
 		h.Edited = "if you have changed the schedule, run the job once by hand with the new --cron so that dlock learns it. Start the command with: " + suggest("run")
 	}
-	if job.Gap != nil || (absent && startedLate(job)) {
+	if (job.Gap != nil && h.Busy == "") || (absent && startedLate(job)) {
 		h.Late = "if the job is starting late, compare the crontab with --cron, cron's time zone with --time-zone, and the delay with --max-late"
 	}
 	return h
+}
+
+// busyHint leads to the lock that has kept a job from starting. busy is schedule.Event.BusyLock.
+func busyHint(s backend.Status, busy string, suggest Suggester) string {
+	if busy == "" {
+		return "to see who uses the locks that " + s.Name + " needs: " + suggest("inspect")
+	}
+	return "to see who uses the lock that blocked " + s.Name + ": " + suggest("inspect", busy)
 }
 
 // startedLate reports whether the last start of a job has ended a gap.
@@ -108,8 +160,13 @@ func (r Report) troubles(s backend.Status, job schedule.Health) (parts []string)
 	if job.FailsRepeatedly() {
 		parts = append(parts, r.describeFailures(job))
 	}
+	needsFailure := job.FailsRepeatedly() || failureCausedGap(job)
+	succeededSince := job.Ended != nil && job.Ended.Succeeded()
+	if run := lastFailure(job); run != nil && needsFailure && succeededSince {
+		parts = append(parts, "last failure "+r.describeRun(*run))
+	}
 	switch {
-	case job.Last == nil:
+	case hasNeverRun(job):
 		parts = append(parts, "it has never run")
 	case job.Ended != nil:
 		parts = append(parts, "last run "+r.describeRun(*job.Ended))
@@ -128,28 +185,36 @@ func (r Report) describeGap(job schedule.Health) []string {
 	if !gap.Due.IsZero() {
 		what = fmt.Sprintf("no run started from %s until %s", r.scheduled(job, gap.Due), r.clock(gap.EndedAgo))
 	}
-	for _, e := range job.Events {
-		switch {
-		case e.Kind == schedule.Missed || e.Ago <= gap.EndedAgo:
-		case e.Kind == schedule.Ran:
-			return []string{what}
-		default:
-			return []string{what, r.describeEvent(e)}
-		}
+	if cause := causeOfGap(job); cause != nil {
+		return []string{what, r.describeEvent(*cause)}
 	}
 	return []string{what}
 }
 
+// causeOfGap returns the last start within the job's gap, or nil.
+func causeOfGap(job schedule.Health) *schedule.Event {
+	if job.Gap == nil {
+		return nil
+	}
+	i := slices.IndexFunc(job.Events, func(e schedule.Event) bool { return e.Kind != schedule.Missed && e.Ago > job.Gap.EndedAgo })
+	if i < 0 || job.Events[i].Kind == schedule.Ran {
+		return nil
+	}
+	return &job.Events[i]
+}
+
 // obstacles returns what is known to keep a job from starting.
 func (r Report) obstacles(s backend.Status, job schedule.Health) (parts []string) {
-	if start := job.Unstarted; start != nil {
+	if start := job.Unstarted; job.Lost {
+		parts = append(parts, fmt.Sprintf("its run ended at %s: %s", r.describeStart(*start), whyLost(*start)))
+	} else if start != nil {
 		parts = append(parts, fmt.Sprintf("could not start at %s: %s", r.describeStart(*start), whyUnstarted(*start)))
 	}
 	if job.Overdue && job.Running {
 		return append(parts, "its run from "+r.describeStart(*job.Last)+" has not ended")
 	}
 	if job.Blocked {
-		parts = append(parts, "a start at "+r.describeStart(*job.Refused)+" found a lock busy")
+		parts = append(parts, "a start at "+r.describeStart(*job.Refused)+" found a lock busy"+whichLock(job.BusyLock))
 	}
 	if job.Overdue && len(s.Holders) > 0 {
 		parts = append(parts, "the lock is "+DescribeHolders(s.Holders, 0))

@@ -50,9 +50,15 @@ func (f Finding) isCertain() bool { return f.Kind != Crashed && f.Kind != Proble
 
 // Keeping returns the result with those findings of an earlier one that it lacks.
 func (c Checked) Keeping(earlier []Finding) Checked {
-	_, gone := partition(earlier, c.Findings)
+	current := byLock(c.Findings)
+	gone := slices.DeleteFunc(slices.Clone(earlier), func(f Finding) bool { return slices.ContainsFunc(current[f.Lock], f.isCoveredBy) })
 	c.Findings = groupedByLock(slices.Concat(c.Findings, gone))
 	return c
+}
+
+// isCoveredBy reports whether a later finding says the same. A job that has failed again since has every kind of failure.
+func (f Finding) isCoveredBy(later Finding) bool {
+	return f.Subject == later.Subject && f.Mistake == later.Mistake && f.Kind&later.Kind != 0
 }
 
 // identity is what stays the same about a finding from one look to the next.

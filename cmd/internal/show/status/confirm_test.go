@@ -75,3 +75,11 @@ func TestProblemIsConfirmedWhileItsTimesChange(t *testing.T) {
 		t.Errorf("confirmed %+v", got)
 	}
 }
+
+func TestJobThatFailsAgainIsListedOnce(t *testing.T) {
+	later := Checked{Findings: []Finding{{Lock: "a", Kind: AnyFailure, Subject: "1m"}}}
+	got := later.Keeping([]Finding{{Lock: "a", Kind: Failed, Subject: "1m"}, {Lock: "a", Kind: Failed, Subject: "1d"}}).Findings
+	if len(got) != 2 || got[0].Kind != AnyFailure || got[1].Subject != "1d" {
+		t.Errorf("kept %+v", got)
+	}
+}

@@ -22,13 +22,14 @@ const (
 	Missed
 	UnknownName
 	Problem
-	NoJob      // there is no job to watch
-	Unchecked  // the lock service fails, or its settings are unusable
-	Unwritable // the lock service can be read, but refuses the check's own lock or memory
-	OtherZone  // hosts start a job in different time zones
-	Degraded   // the lock service works, but some of its servers don't
-	TooLong    // a run has exceeded its --warn-after
-	FailedLong // such a run has then failed. No finding has this kind, but --notify remembers having said so
+	NoJob       // there is no job to watch
+	Unchecked   // the lock service fails, or its settings are unusable
+	Unwritable  // the lock service can be read, but refuses the check's own lock or memory
+	OtherZone   // hosts start a job in different time zones
+	Degraded    // the lock service works, but some of its servers don't
+	TooLong     // a run has exceeded its --warn-after
+	FailedLong  // such a run has then failed. No finding has this kind, but --notify remembers having said so
+	Overlapping // a job is missed because its run hasn't ended. This too is only remembered
 
 	AnyFailure = Failed | TimedOut | Crashed
 )
@@ -43,13 +44,14 @@ type Finding struct {
 	OnlyHere bool          // other hosts cannot see this problem
 	Mistake  string        // of --lint: a rule, a blank, and a lock or a schedule. Lock is then FILE:LINE
 	Hints    Hints
-	Log      []string // indented lines about the output of the failed run
+	Log      []string // indented lines with the output of the failed run, and hints that apply to no other finding
 
-	LatestFailed bool // the job has failed, and no run since then can have been reported as too long
+	// LatestRun is Overlapping, or how the job has failed if no run since then can have been reported as too long, or 0.
+	LatestRun Kind
 }
 
 // Hints say what to do about a finding. Those that do not apply are empty.
-type Hints struct{ Service, Hangs, Absent, Repeat, Late, Edited, Removed, Other string }
+type Hints struct{ Service, Busy, Absent, Repeat, Late, Edited, Removed, Other string }
 
 // Line returns the finding as one line of printable text.
 func (f Finding) Line() string {
@@ -64,7 +66,7 @@ func HintsOf(found []Finding) (hints []string) {
 	given := map[int]bool{}
 	for _, f := range found {
 		h := f.Hints
-		for i, hint := range []string{h.Service, h.Hangs, h.Absent, h.Repeat, h.Late, h.Edited, h.Removed, h.Other} {
+		for i, hint := range []string{h.Service, h.Busy, h.Absent, h.Repeat, h.Late, h.Edited, h.Removed, h.Other} {
 			if hint != "" && !given[i] {
 				given[i] = true
 				hints = append(hints, hint)

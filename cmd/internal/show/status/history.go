@@ -66,6 +66,18 @@ func whyUnstarted(start backend.LastRun) string {
 	return fmt.Sprintf("%s (exit code %d)", why, code)
 }
 
+func whyLost(run backend.LastRun) string {
+	return fmt.Sprintf("the lock service lost its data during the run (exit code %d)", run.Result.ExitCode)
+}
+
+// whichLock names a busy lock, if it's known.
+func whichLock(name string) string {
+	if name == "" {
+		return ""
+	}
+	return " (" + name + ")"
+}
+
 func (r Report) describeEvent(e schedule.Event) string {
 	switch {
 	case !e.Due.IsZero():
@@ -73,7 +85,9 @@ func (r Report) describeEvent(e schedule.Event) string {
 	case e.Kind == schedule.Missed:
 		return r.clock(e.Ago) + " missed: a whole period had no run"
 	case e.Kind == schedule.Refused:
-		return r.describeStart(e.LastRun) + ": refused, a lock was busy"
+		return r.describeStart(e.LastRun) + ": refused, a lock was busy" + whichLock(e.BusyLock)
+	case e.Kind == schedule.Lost:
+		return r.describeStart(e.LastRun) + ": failed, " + whyLost(e.LastRun)
 	case e.Kind == schedule.Unstarted:
 		return r.describeStart(e.LastRun) + ": not started, " + whyUnstarted(e.LastRun)
 	case e.Running:

@@ -135,6 +135,8 @@ func outcome(s backend.Status) (result, string) {
 func briefJob(job schedule.Health) string {
 	last := cmp.Or(job.Ended, job.Last)
 	switch {
+	case job.Lost:
+		return runAge(*job.Unstarted) + ", " + whyLost(*job.Unstarted)
 	case job.Unstarted != nil:
 		return runAge(*job.Unstarted) + ", " + whyUnstarted(*job.Unstarted)
 	case last == nil:

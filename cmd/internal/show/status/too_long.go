@@ -32,9 +32,14 @@ func describeTooLong(job schedule.Health) string {
 func (r Report) tooLongFinding(s backend.Status, job schedule.Health, suggest Suggester) Finding {
 	return Finding{
 		Lock: s.Name, Kind: TooLong, Subject: job.Period, Ago: job.Last.Ago - job.WarnAfter,
-		Text:  fmt.Sprintf("running too long (%s): started %s, %s", scheduleOf(job), r.describeStart(*job.Last), describeTooLong(job)),
-		Hints: Hints{Hangs: "if the run is stuck, stop it: " + suggest("release --force", s.Name)},
+		Text: fmt.Sprintf("running too long (%s): started %s, %s", scheduleOf(job), r.describeStart(*job.Last), describeTooLong(job)),
+		Log:  []string{stopHint(s, suggest)},
 	}
+}
+
+// stopHint goes directly below its finding. Among the hints at the end of a message, it could be taken for another job's.
+func stopHint(s backend.Status, suggest Suggester) string {
+	return "  hint: if this run is stuck, stop it: " + suggest("release --force", s.Name)
 }
 
 // tooLongNotes returns the lines that the table shows below a lock.
