@@ -28,6 +28,12 @@ func TestNeverStartedAlarmDoesNotFlap(t *testing.T) {
 	t.Run("today's dlock reports first", func(t *testing.T) { testNeverStarted(t, old, false) })
 }
 
+// ownHost hides this machine's system crontabs, and replaces /var/lib with the directory $0.
+const ownHost = `mount --bind "$0" /var/lib
+[ ! -d /etc/cron.d ] || mount -t tmpfs none /etc/cron.d
+[ ! -f /etc/crontab ] || { : >"$0/empty"; mount --bind "$0/empty" /etc/crontab; }
+`
+
 func testNeverStarted(t *testing.T, old string, releaseFirst bool) {
 	t.Parallel()
 	server, clock := redistest.StartWithClock(t)
@@ -42,7 +48,7 @@ func testNeverStarted(t *testing.T, old string, releaseFirst bool) {
 	var ahead time.Duration
 	sent := func(hosts ...host) (messages string) {
 		for _, h := range hosts {
-			messages += h.shell(`unshare -m sh -ec 'mount --bind "$0" /var/lib; PATH=$0:$PATH dlock inspect --check --lint --notify cat 2>&1' ` + dir)
+			messages += h.shell(`unshare -m sh -ec '` + ownHost + `PATH=$0:$PATH dlock inspect --check --lint --notify cat 2>&1' ` + dir)
 			ahead += 16 * time.Minute // enough for a recovery
 			clock.Set(ahead)
 		}

@@ -2,7 +2,6 @@ package lint
 
 import (
 	"cmp"
-	"crypto/sha256"
 	"fmt"
 	"slices"
 	"strings"
@@ -37,10 +36,10 @@ func (c *checker) expect(l line, j job, v Variables) {
 
 // subject identifies the job on every host and at every position, in a few printable bytes.
 func (j job) subject() string {
-	if j.at.lock != "" && len(j.Name) <= maxSubject {
+	if j.at.lock != "" && len(j.Name) <= status.MaxSubject {
 		return j.Name
 	}
-	return fmt.Sprintf("%.*s#%.4x", maxSubject/2, cmp.Or(j.at.lock, j.Cron), sha256.Sum256([]byte(j.Name)))
+	return fmt.Sprintf("%.*s%s", status.MaxSubject/2, cmp.Or(j.at.lock, j.Cron), status.NameDigest(j.Name))
 }
 
 func (j job) startsOnTime() bool {
