@@ -26,18 +26,18 @@ builds:
 archives:
   - formats: [tar.gz]
     wrap_in_directory: true
-    builds_info: {owner: root, group: root, mtime: "{{ .CommitDate }}"}
+    builds_info: {mode: 0755, owner: root, group: root, mtime: "{{ .CommitDate }}"}
     files:
-      - {src: "man/*.1", info: {owner: root, group: root, mtime: "{{ .CommitDate }}"}}
-      - {src: "completions/*", info: {owner: root, group: root, mtime: "{{ .CommitDate }}"}}
-      - {src: README.md, info: {owner: root, group: root, mtime: "{{ .CommitDate }}"}}
-      - {src: CHANGELOG.md, info: {owner: root, group: root, mtime: "{{ .CommitDate }}"}}
-      - {src: CONTRIBUTING.md, info: {owner: root, group: root, mtime: "{{ .CommitDate }}"}}
-      - {src: SECURITY.md, info: {owner: root, group: root, mtime: "{{ .CommitDate }}"}}
-      - {src: lock/example_test.go, info: {owner: root, group: root, mtime: "{{ .CommitDate }}"}}
-      - {src: docs, info: {owner: root, group: root, mtime: "{{ .CommitDate }}"}}
-      - {src: LICENSE, info: {owner: root, group: root, mtime: "{{ .CommitDate }}"}}
-      - {src: .bin/licenses.txt, dst: licenses.txt, info: {owner: root, group: root, mtime: "{{ .CommitDate }}"}}
+      - {src: "man/*.1", info: &archived {mode: 0644, owner: root, group: root, mtime: "{{ .CommitDate }}"}}
+      - {src: "completions/*", info: *archived}
+      - {src: README.md, info: *archived}
+      - {src: CHANGELOG.md, info: *archived}
+      - {src: CONTRIBUTING.md, info: *archived}
+      - {src: SECURITY.md, info: *archived}
+      - {src: lock/example_test.go, info: *archived}
+      - {src: docs, info: *archived}
+      - {src: LICENSE, info: *archived}
+      - {src: .bin/licenses.txt, dst: licenses.txt, info: *archived}
 
 # tools/nfpm makes the same packages of this, for the tests.
 nfpms:
@@ -57,22 +57,22 @@ nfpms:
       or a CI job never runs twice at once, on one machine or on many.
     mtime: "{{ .CommitDate }}"
     rpm: {buildhost: dlock} # and not the name of whoever builds it
-    contents:
-      - {src: ".bin/man/*.1.gz", dst: /usr/share/man/man1/}
-      - {src: completions/dlock.bash, dst: /usr/share/bash-completion/completions/dlock}
-      - {src: completions/dlock.fish, dst: /usr/share/fish/vendor_completions.d/dlock.fish}
-      - {src: completions/dlock.zsh, dst: /usr/share/zsh/vendor-completions/_dlock, packager: deb}
-      - {src: completions/dlock.zsh, dst: /usr/share/zsh/site-functions/_dlock, packager: rpm}
-      - {src: completions/dlock.zsh, dst: /usr/share/zsh/site-functions/_dlock, packager: apk}
-      - {src: LICENSE, dst: /usr/share/doc/dlock/copyright}
-      - {src: .bin/licenses.txt, dst: /usr/share/doc/dlock/licenses.txt}
-      - {src: README.md, dst: /usr/share/doc/dlock/README.md}
-      - {src: docs/, dst: /usr/share/doc/dlock/docs/, type: tree}
-      - {src: CHANGELOG.md, dst: /usr/share/doc/dlock/CHANGELOG.md}
-      - {src: CONTRIBUTING.md, dst: /usr/share/doc/dlock/CONTRIBUTING.md}
-      - {src: SECURITY.md, dst: /usr/share/doc/dlock/SECURITY.md}
-      - {src: LICENSE, dst: /usr/share/doc/dlock/LICENSE}
-      - {src: lock/example_test.go, dst: /usr/share/doc/dlock/lock/example_test.go}
+    contents: # each has a mode, since it would otherwise depend on the builder's umask
+      - {src: ".bin/man/*.1.gz", dst: /usr/share/man/man1/, file_info: &packaged {mode: 0644}}
+      - {src: completions/dlock.bash, dst: /usr/share/bash-completion/completions/dlock, file_info: *packaged}
+      - {src: completions/dlock.fish, dst: /usr/share/fish/vendor_completions.d/dlock.fish, file_info: *packaged}
+      - {src: completions/dlock.zsh, dst: /usr/share/zsh/vendor-completions/_dlock, packager: deb, file_info: *packaged}
+      - {src: completions/dlock.zsh, dst: /usr/share/zsh/site-functions/_dlock, packager: rpm, file_info: *packaged}
+      - {src: completions/dlock.zsh, dst: /usr/share/zsh/site-functions/_dlock, packager: apk, file_info: *packaged}
+      - {src: LICENSE, dst: /usr/share/doc/dlock/copyright, file_info: *packaged}
+      - {src: .bin/licenses.txt, dst: /usr/share/doc/dlock/licenses.txt, file_info: *packaged}
+      - {src: README.md, dst: /usr/share/doc/dlock/README.md, file_info: *packaged}
+      - {src: docs, dst: /usr/share/doc/dlock/docs, file_info: *packaged}
+      - {src: CHANGELOG.md, dst: /usr/share/doc/dlock/CHANGELOG.md, file_info: *packaged}
+      - {src: CONTRIBUTING.md, dst: /usr/share/doc/dlock/CONTRIBUTING.md, file_info: *packaged}
+      - {src: SECURITY.md, dst: /usr/share/doc/dlock/SECURITY.md, file_info: *packaged}
+      - {src: LICENSE, dst: /usr/share/doc/dlock/LICENSE, file_info: *packaged}
+      - {src: lock/example_test.go, dst: /usr/share/doc/dlock/lock/example_test.go, file_info: *packaged}
 
 checksum:
   name_template: checksums.txt

@@ -2,6 +2,7 @@
 package links
 
 import (
+	"cmp"
 	"io/fs"
 	"os"
 	"path"
@@ -69,6 +70,16 @@ func TestPackagesContainEveryLinkedFile(t *testing.T) {
 	}
 }
 
+// A file without a mode would get the one it has in the checkout, which depends on the umask.
+func TestEveryPackagedFileHasAMode(t *testing.T) {
+	archived, packaged := releaseEntries(t)
+	for _, e := range slices.Concat(archived, packaged) {
+		if mode := cmp.Or(e.Info.Mode, e.FileInfo.Mode); mode != 0o644 {
+			t.Errorf("%s has the mode %#o in goreleaser.yaml, want 0644", e.Src, mode)
+		}
+	}
+}
+
 func TestAnchors(t *testing.T) {
 	got := anchors("# How `--cron` decides\n## Other\n```sh\n# comment\n```\n## Other\n")
 	if want := []string{"how---cron-decides", "other", "other-1"}; !slices.Equal(got, want) {
@@ -76,9 +87,14 @@ func TestAnchors(t *testing.T) {
 	}
 }
 
-// shippedFiles returns the files that keep their relative path in a release's archive, and below docDir in a package.
-func shippedFiles(t *testing.T) (inArchive, inPackage []string) {
-	type entry struct{ Src, Dst string }
+// entry describes files in goreleaser.yaml.
+type entry struct {
+	Src, Dst string
+	Info     struct{ Mode fs.FileMode } // in an archive
+	FileInfo struct{ Mode fs.FileMode } `yaml:"file_info"` // in a package
+}
+
+func releaseEntries(t *testing.T) (archived, packaged []entry) {
 	var config struct {
 		Archives [1]struct{ Files []entry }
 		Nfpms    [1]struct{ Contents []entry }
@@ -86,12 +102,18 @@ func shippedFiles(t *testing.T) (inArchive, inPackage []string) {
 	if err := yaml.Unmarshal([]byte(read(t, "goreleaser.yaml")), &config); err != nil {
 		t.Fatal(err)
 	}
-	for _, e := range config.Archives[0].Files {
+	return config.Archives[0].Files, config.Nfpms[0].Contents
+}
+
+// shippedFiles returns the files that keep their relative path in a release's archive, and below docDir in a package.
+func shippedFiles(t *testing.T) (inArchive, inPackage []string) {
+	archived, packaged := releaseEntries(t)
+	for _, e := range archived {
 		if e.Dst == "" {
 			inArchive = append(inArchive, filesBelow(t, e.Src)...)
 		}
 	}
-	for _, e := range config.Nfpms[0].Contents {
+	for _, e := range packaged {
 		if e.Dst == docDir+e.Src {
 			inPackage = append(inPackage, filesBelow(t, e.Src)...)
 		}
