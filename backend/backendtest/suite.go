@@ -1,8 +1,8 @@
 // Package backendtest contains the tests that every lock service must pass, and helpers for the
 // tests of a single service.
 //
-// Each test uses several clients, like separate processes. No test proves anything by measuring
-// time. Tests wait until something happens, and fail after Patience.
+// Each test uses several clients, like separate processes. Tests wait
+// until something happens, and fail after Patience.
 package backendtest
 
 import (
@@ -43,6 +43,10 @@ type Service struct {
 	// SlowTogether is set if the service delays the second of two simultaneous writes to a lock by a second or more.
 	// Two waiters then cannot leave its queue together.
 	SlowTogether bool
+
+	// Fallback is the shortest time after which a waiter looks at the lock although nobody has woken it. It is zero if
+	// that takes longer than Patience, or if waiters always poll.
+	Fallback time.Duration
 
 	// Bubble runs a test in virtual time, as synctest.Test does. It is nil if the service needs sockets or files.
 	Bubble func(*testing.T, func(*testing.T))
@@ -95,6 +99,7 @@ func conformance(limits backend.Limits) []test {
 		{"an exclusive waiter is not starved by shared holders", writerIsNotStarved, needs(shared, queue)},
 		{"adjacent waiters of one mode get the lock together", readersEnterTogether, needs(shared, slots, queue)},
 		{"a slots waiter waits for any holder", slotsWaitForAnyHolder, needs(slots)},
+		{"a release wakes the waiter", releaseWakesWaiter, nil},
 		{"no-wait is busy at once", noWaitIsBusyAtOnce, nil},
 		{"a wait is announced", waitingIsReportedOnce, nil},
 		{"a refused wait leaves nothing", refusedWait, nil},

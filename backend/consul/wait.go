@@ -14,12 +14,11 @@ import (
 	"github.com/dlock/dlock/internal/retry"
 )
 
-const (
-	// delayPoll is the pause between two tries during a lock-delay. Consul does not tell its end.
-	delayPoll = 250 * time.Millisecond
-	// longestQuery limits one blocking query, in case the connection breaks unnoticed.
-	longestQuery = time.Minute
-)
+// delayPoll is the pause between two tries during a lock-delay. Consul does not tell its end.
+const delayPoll = 250 * time.Millisecond
+
+// longestQuery limits one blocking query, in case the connection breaks unnoticed. Only tests change it.
+var longestQuery = time.Minute
 
 // obstacle is what a waiter must wait for before it tries again.
 type obstacle struct {

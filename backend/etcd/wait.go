@@ -9,8 +9,8 @@ import (
 	"github.com/dlock/dlock/internal/retry"
 )
 
-// longestWatch limits one watch, in case the connection breaks unnoticed.
-const longestWatch = time.Minute
+// longestWatch limits one watch, in case the connection breaks unnoticed. Only tests change it.
+var longestWatch = time.Minute
 
 // Wait waits until an entry ahead of this request changes, and keeps the lease alive.
 func (a *acquisition) Wait(ctx context.Context) error {

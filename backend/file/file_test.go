@@ -45,6 +45,7 @@ func TestConformance(t *testing.T) {
 				unlock(h.(*hold).process)
 				unlock(h.(*hold).kernel)
 			},
+			Fallback: longestNap,
 		}
 	})
 }

@@ -43,6 +43,7 @@ func TestConformance(t *testing.T) {
 				newer := map[string]any{"annotations": map[string]string{annotation: `{"version":99}`}}
 				server.Do(http.MethodPatch, path+"/"+name, map[string]any{"metadata": newer})
 			},
+			Fallback: longestWatch,
 		}
 	})
 }

@@ -64,6 +64,7 @@ func TestConformance(t *testing.T) {
 						defer b.Close()
 						backendtest.Eventually(t, "the waiters wait on the server", func() bool { return b.standing(t, lock) == n })
 					},
+					Fallback: oneSleep,
 				}
 			})
 		})

@@ -33,12 +33,12 @@ func mustRest(t *testing.T, b *Backend) {
 	}
 }
 
-// mustWake fails if a waiter gets the lock when a lease ends, and not at the release.
+// mustWake fails if a waiter gets the lock at its next look or when a lease ends, and not at the release.
 func mustWake(t *testing.T, w *backendtest.Waiter, ttl time.Duration) {
 	t.Helper()
 	began := time.Now()
 	h := w.Hold(t)
-	if waited := time.Since(began); waited > ttl/3 {
+	if waited := time.Since(began); waited > min(ttl/3, longSleep/2) {
 		t.Errorf("the waiter noticed the release after %v", waited)
 	}
 	backendtest.MustRelease(t, h)

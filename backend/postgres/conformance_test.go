@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/backendtest"
@@ -67,6 +68,7 @@ func conformance(t *testing.T, server *postgrestest.Server, url func(database st
 			Newer: func(lock string) {
 				do(t, server.URL(name), `UPDATE dlock_lock SET record = record::jsonb || '{"version": 99}', version = 'later' WHERE name = '`+lock+"'")
 			},
+			Fallback: time.Second, // store.Pause
 		}
 	})
 }

@@ -43,8 +43,19 @@ func works(t *testing.T, b *Backend) {
 		w := backendtest.Wait(t, b, backendtest.Request("job", backendtest.Exclusive))
 		backendtest.Eventually(t, "it is in line", func() bool { return len(backendtest.InspectOne(t, b, "job").Waiters) == 1 })
 		backendtest.MustRelease(t, first)
-		backendtest.MustRelease(t, w.Hold(t))
+		backendtest.MustRelease(t, mustWake(t, w))
 	}
+}
+
+// mustWake waits for the turn of a waiter that has just joined the queue, and fails if only its heartbeat brings it.
+func mustWake(t *testing.T, w *backendtest.Waiter) backend.Hold {
+	t.Helper()
+	began := time.Now()
+	h := w.Hold(t)
+	if waited := time.Since(began); waited > maxStay/3 {
+		t.Errorf("the waiter noticed the release after %v", waited)
+	}
+	return h
 }
 
 func tryAcquire(t *testing.T, b *Backend) error {
@@ -159,7 +170,7 @@ func TestVersionsCluster(t *testing.T) {
 				w := backendtest.Wait(t, b, leaseOf(name, backendtest.Shared, time.Hour))
 				backendtest.Eventually(t, "it is in line", func() bool { return len(backendtest.InspectOne(t, b, name).Waiters) == 1 })
 				backendtest.MustRelease(t, first)
-				h := w.Hold(t) // by push: its heartbeat is half an hour away
+				h := mustWake(t, w)
 				if _, err := h.Renew(t.Context()); err != nil {
 					t.Errorf("%s: %v", name, err)
 				}

@@ -99,7 +99,7 @@ func TestWaiterFollowsThePrimary(t *testing.T) {
 		return len(client.PubSubChannels(t.Context(), "dlock:*").Val()) == 1
 	})
 	backendtest.MustRelease(t, h)
-	backendtest.MustRelease(t, w.Hold(t))
+	backendtest.MustRelease(t, mustWake(t, w))
 }
 
 // TestVersionsAnnouncedAddress uses a cluster whose node announces an address that its certificate does not name.

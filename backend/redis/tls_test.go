@@ -61,7 +61,7 @@ func worksOnEachMaster(t *testing.T, c *redistest.ClusterServers, url string) {
 		w := backendtest.Wait(t, b, backendtest.Request(name, backendtest.Exclusive))
 		backendtest.Eventually(t, "it is in the queue", func() bool { return len(backendtest.InspectOne(t, b, name).Waiters) == 1 })
 		backendtest.MustRelease(t, first)
-		defer backendtest.MustRelease(t, w.Hold(t))
+		defer backendtest.MustRelease(t, mustWake(t, w))
 	}
 	if len(masters) != len(c.Nodes) {
 		t.Errorf("the locks are on %d of %d masters", len(masters), len(c.Nodes))

@@ -71,8 +71,9 @@ func TestConformance(t *testing.T) {
 						}
 						return open(t, addrs, fmt.Sprintf("/%d", db), tt.namespace)
 					},
-					Wipe:  func() { s.do(t, db, "flushdb") },
-					Newer: func(name string) { s.do(t, db, "hset", redistest.SideKey(tt.namespace, name, "m"), "version", 99) },
+					Wipe:     func() { s.do(t, db, "flushdb") },
+					Newer:    func(name string) { s.do(t, db, "hset", redistest.SideKey(tt.namespace, name, "m"), "version", 99) },
+					Fallback: longestWait,
 				}
 			})
 		})
