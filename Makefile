@@ -7,6 +7,7 @@
 # make vulnerabilities  govulncheck; needs the internet, or a copy of its database in VULNDB
 # make check            go test ./...: the tests that need nothing but Go
 # make test             also the core of each service, or of BACKEND, on a real server; needs no root, and installs nothing
+#                       it leaves out a service whose server it can't get, unless BACKEND names it or ALL_SERVICES=1
 # make test-all         also clusters, TLS, faults, other clients and the last release
 # make full             also the race detector and long repetitions; all parts of tools/full, or PARTS
 # make test-upgrade     today's dlock beside every release, on all services or BACKEND; needs the git history and micromamba

@@ -93,16 +93,18 @@ func TestGuardKeepsTheDeadlineOfAStop(t *testing.T) {
 func TestGuardRunsFirst(t *testing.T) {
 	t.Parallel()
 	needsLinux(t, "autogroups")
+	niceness, _ := exec.Command("nice", "-n", "-39", "nice").Output() // a refusal shows in the output
+	if os.Getuid() != 0 || filtered() || string(niceness) != "-20\n" {
+		t.Skip("needs root with CAP_SYS_NICE, and no seccomp filter")
+	}
 	r := newRun(t, "", "sleep", "300")
 	r.begin()
 	guard := r.awaitGuard(0)
-	if os.Getuid() == 0 && !filtered() {
-		eventually(t, "the highest priority", func() bool {
-			own, _ := unix.Getpriority(unix.PRIO_PROCESS, guard.PID) // the system call returns 20 less the niceness
-			session, err := os.ReadFile(procDir(guard.PID) + "/autogroup")
-			return own == 40 && (err != nil || strings.HasSuffix(string(session), " nice -20\n"))
-		})
-	}
+	eventually(t, "the highest priority", func() bool {
+		own, _ := unix.Getpriority(unix.PRIO_PROCESS, guard.PID) // the system call returns 20 less the niceness
+		session, err := os.ReadFile(procDir(guard.PID) + "/autogroup")
+		return own == 40 && (err != nil || strings.HasSuffix(string(session), " nice -20\n"))
+	})
 	_ = r.Process.Signal(unix.SIGTERM)
 	r.finish()
 }

@@ -86,7 +86,7 @@ func readableProgram(t *testing.T) string {
 func eachUser(t *testing.T, test func(t *testing.T, prepare func(*run))) {
 	t.Run("self", func(t *testing.T) { test(t, func(*run) {}) })
 	t.Run("nobody", func(t *testing.T) {
-		integration.NeedsRoot(t)
+		integration.NeedsPtrace(t)
 		program := readableProgram(t)
 		test(t, func(r *run) { asNobody(r, program) })
 	})
@@ -125,7 +125,7 @@ func TestRunKilledWhileStarting(t *testing.T) {
 	}
 	eachUser(t, test)
 	t.Run("setuid", func(t *testing.T) { // its children are not told of its death
-		integration.NeedsRoot(t)
+		integration.NeedsPtrace(t)
 		program := readableProgram(t)
 		if err := os.Chmod(program, 0o755|os.ModeSetuid); err != nil {
 			t.Fatal(err)
@@ -206,7 +206,7 @@ func TestKilledRunLeavesNoChildOfADaemon(t *testing.T) {
 // continue them.
 func TestKilledRunLeavesNoStoppedSu(t *testing.T) {
 	t.Parallel()
-	integration.NeedsRoot(t)
+	integration.NeedsPtrace(t)
 	program, worker := readableProgram(t), unique("sleep 301")
 	r := newRun(t, "", "sh", "-c", "setpriv --reuid 0 --regid 0 --clear-groups su -s /bin/sh nobody -c '"+worker+"; :'; :")
 	asNobody(r, program)

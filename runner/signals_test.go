@@ -7,7 +7,6 @@ import (
 	"os"
 	"os/exec"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -17,8 +16,6 @@ import (
 	"github.com/dlock/dlock/internal/integration"
 	"github.com/dlock/dlock/internal/proc"
 )
-
-func pidOf(t *testing.T) string { return strconv.Itoa(os.Getpid()) }
 
 func lookPath(t *testing.T, name string) string {
 	t.Helper()

@@ -3,6 +3,7 @@
 package runner
 
 import (
+	"os"
 	"testing"
 	"time"
 
@@ -47,7 +48,10 @@ func TestStopInThePastKillsAtOnce(t *testing.T) {
 
 func TestStopTermReachesEachProcessOnce(t *testing.T) {
 	t.Parallel()
-	self := "/proc/" + pidOf(t) + "/exe"
+	self, err := os.Executable()
+	if err != nil {
+		t.Fatal(err)
+	}
 	inner := `trap 'echo inner' TERM; echo ready; for i in 1 2 3 4 5 6 7 8 9 10 11 12; do sleep 0.1; done`
 	r := newRun(t, "", self, "mini", "--", "sh", "-c", inner)
 	path := r.output()
@@ -142,7 +146,7 @@ func TestRenewedDeadlineDoesNotKill(t *testing.T) {
 // A process that the run may not kill is reported at the end of the deadline.
 func TestWhatCannotBeKilledIsLeft(t *testing.T) {
 	t.Parallel()
-	integration.NeedsRoot(t)
+	integration.NeedsPtrace(t)
 	program := readableProgram(t)
 	hidden := unique("sleep 303")
 	r := newRun(t, "-stop-after 500ms -stop-kill -1s -stop-end 800ms", "sh", "-c", hidden)

@@ -49,7 +49,7 @@ func (r *run) beginWithoutInit(wrapper []string) (own, guard proc.Process) {
 // eachView runs a test as root with each kind of /proc. Behind the wrapper, root may not signal other users. The search
 // for hidden members tries every PID, so those views show a pid_max that is only a little above the PIDs in use.
 func eachView(t *testing.T, test func(t *testing.T, wrapper []string)) {
-	integration.NeedsRoot(t)
+	integration.NeedsPtrace(t)
 	integration.NeedsNamespaces(t)
 	const (
 		usual     = "true"

@@ -77,11 +77,11 @@ func TestLogRotation(t *testing.T) {
 	dir := standInsThatRun(t, "echo before; "+logrotate+" --force --state state rotate.conf; echo after; exit 3")
 	me, err := user.Current()
 	if err != nil {
-		t.Fatal(err)
+		t.Skip("needs a user with a name")
 	}
 	group, err := user.LookupGroupId(me.Gid)
 	if err != nil {
-		t.Fatal(err)
+		t.Skip("needs a group with a name")
 	}
 	const page = "../docs/monitoring.md"
 	config := strings.NewReplacer("/home/app", dir, "app app", me.Username+" "+group.Name).Replace(printed(t, page, "(?s)```text\n(/home/app/.*?)```"))

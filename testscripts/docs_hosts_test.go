@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/dlock/dlock/internal/integration"
 	"github.com/dlock/dlock/internal/integration/programs"
 )
 
@@ -84,7 +85,7 @@ const ordinaryUser = 4242
 // giveToUser lets an ordinary user write to the host, except for /etc, /var/lib and /var/log.
 func (h recipeHost) giveToUser(t *testing.T) {
 	err := filepath.WalkDir(h.dir, func(path string, _ fs.DirEntry, err error) error {
-		if err == nil && os.Geteuid() == 0 {
+		if err == nil && integration.IsRoot() {
 			err = os.Chown(path, ordinaryUser, ordinaryUser)
 		}
 		return err
@@ -106,7 +107,7 @@ func (h recipeHost) run(script, variable string) (string, error) {
 	if h.underCron {
 		path := append([]string{binDir, h.dir, "/usr/bin", "/bin"}, programs.UnpackedDirs()...)
 		c.Env = []string{"PATH=" + strings.Join(path, ":"), "GORACE=" + os.Getenv("GORACE"), noNameServer}
-		if os.Geteuid() == 0 {
+		if integration.IsRoot() {
 			c.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: ordinaryUser, Gid: ordinaryUser}}
 		}
 	}

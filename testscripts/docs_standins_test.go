@@ -80,7 +80,7 @@ const copyProgram = `cp "$(command -v dlock)" dlock`
 // withServices replaces the servers, directories and tokens that a page names with real ones.
 func withServices(t *testing.T, dir, text string) string {
 	t.Helper()
-	if program := otherPrograms.FindString(text); program != "" {
+	for _, program := range otherPrograms.FindAllString(text, -1) {
 		integration.Needs(t, program)
 	}
 	if strings.Contains(text, "apprise ") {

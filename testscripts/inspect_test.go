@@ -133,6 +133,7 @@ type tmux struct {
 func newTmux(t *testing.T, columns, rows int) *tmux {
 	t.Helper()
 	integration.Needs(t, "tmux")
+	needsProcps(t)
 	m := &tmux{t: t, dir: t.TempDir()}
 	m.socket = filepath.Join(m.dir, "tmux")
 	rc := filepath.Join(m.dir, "rc")

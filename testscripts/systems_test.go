@@ -1,6 +1,7 @@
 package testscripts
 
 import (
+	"bytes"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -36,7 +37,17 @@ var (
 	asUser     = regexp.MustCompile(`(?m)^\[!root\]`)
 )
 
-// checkScriptNeeds skips the script that t is named after if it uses ps or its relatives, and the host lacks them.
+// needsProcps skips a test on a host without ps and its relatives. Unlike integration.Needs, it lets plain go test use them.
+func needsProcps(t testing.TB) {
+	for _, program := range []string{"ps", "pgrep", "pkill"} {
+		integration.SkipIfUnavailable(t, program)
+		if _, err := exec.LookPath(program); err != nil {
+			t.Skip("needs ps, pgrep and pkill")
+		}
+	}
+}
+
+// checkScriptNeeds skips the script that t is named after if the host lacks a program or a privilege that it uses.
 // It also reports lines that only root runs, unless the script has a replacement for each.
 func checkScriptNeeds(t testing.TB, files []string) {
 	i := slices.IndexFunc(files, func(file string) bool { return filepath.Base(file) == filepath.Base(t.Name())+".txtar" })
@@ -44,10 +55,14 @@ func checkScriptNeeds(t testing.TB, files []string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, program := range []string{"ps", "pgrep", "pkill"} {
-		if _, err := exec.LookPath(program); err != nil && usesProcps.Match(script) {
-			t.Skip("needs ps, pgrep and pkill")
-		}
+	if usesProcps.Match(script) {
+		needsProcps(t)
+	}
+	if integration.IsRestrictedRoot() && (asRoot.Match(script) || bytes.Contains(script, []byte("setpriv"))) {
+		integration.NeedsRoot(t)
+	}
+	if bytes.Contains(script, []byte("strace ")) {
+		integration.SkipIfUnavailable(t, "strace")
 	}
 	if os.Geteuid() != 0 && len(asRoot.FindAll(script, -1)) > len(asUser.FindAll(script, -1)) {
 		t.Attr(integration.LeftOut, "needs root")

@@ -6,6 +6,8 @@ on:
   workflow_call: # by a release
 permissions:
   contents: read
+env:
+  ALL_SERVICES: '1' # a lock service that can't be tested is a failure
 jobs:
   test:
     strategy:
@@ -44,6 +46,17 @@ jobs:
       - run: test "$(id -u)" != 0
       - run: make build && ./dlock run demo -- echo 'I have the lock'
       - run: setpriv --no-new-privs make test # so that sudo would fail
+  container: # the same commands as root in an unprivileged container, which lacks capabilities such as CAP_SYS_PTRACE
+    runs-on: ubuntu-latest
+    container:
+      image: golang:1.26
+      options: --init # GitHub's process 1 reaps no orphans
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v5
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: make build && ./dlock run demo -- echo 'I have the lock'
+      - run: make test
   go-alone:
     strategy:
       fail-fast: false

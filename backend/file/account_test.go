@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/integration"
 )
 
 // stickyDir returns a directory like /var/tmp.
@@ -46,7 +47,7 @@ func TestPreparedDirectoriesAreIgnored(t *testing.T) {
 	err := errors.Join(
 		os.MkdirAll(base+"/target/locks", 0o700), os.Symlink("target", prepared+"-link"),
 		os.MkdirAll(prepared+"-open/locks", 0o700), os.Chmod(prepared+"-open", 0o777))
-	if os.Geteuid() == 0 {
+	if integration.IsRoot() {
 		err = errors.Join(err, os.MkdirAll(prepared+"/locks", 0o700), os.Chown(prepared, 12345, 12345))
 	}
 	if err != nil {

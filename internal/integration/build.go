@@ -20,5 +20,5 @@ func Build(path, source string, flags ...string) error {
 	if out, err := c.CombinedOutput(); err != nil {
 		return fmt.Errorf("building %s: %w\n%s", source, err, out)
 	}
-	return nil
+	return os.Chmod(path, 0o755) // whatever the umask was, since some tests run it as another user
 }

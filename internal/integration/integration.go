@@ -30,12 +30,14 @@ func inOtherModule() bool {
 	return !ok || info.Main.Path != module
 }
 
-// Needs skips a test unless integration tests run. It never skips a benchmark, since those run only on request.
+// Needs skips a test unless integration tests run, or if it needs a program that "make test" couldn't get.
+// Benchmarks ignore the switch, since they only run on request.
 func Needs(t testing.TB, what string) {
 	t.Helper()
 	if _, benchmark := t.(*testing.B); !benchmark && !Enabled() {
 		t.Skipf("needs %s: run \"make test\", or set %s=1", what, variable)
 	}
+	SkipIfUnavailable(t, what)
 }
 
 // Rounds returns how many inputs a seeded test tries: all of them in "make test-all", and otherwise the first quarter.

@@ -5,22 +5,17 @@ import (
 	"os/exec"
 	"testing"
 
-	"github.com/dlock/dlock/backend/backendtest/daemon"
-	"github.com/dlock/dlock/backend/backendtest/internal/prebuilt"
+	"github.com/dlock/dlock/internal/integration/goserver"
 )
-
-var anyConsul = prebuilt.Server{Pinned: "consul-" + Version, Program: "consul", Package: "consul=1.7.3"}
 
 // Program returns the path of consul. It is built once, which takes some minutes, and kept in the user's cache directory.
 // With DLOCK_TEST_ANY_VERSION=1, a consul from PATH or conda-forge saves that time.
 func Program(t testing.TB) string {
 	t.Helper()
-	if path, ok := anyConsul.Find(t); ok {
+	if path, ok := goserver.Consul.Substitute(t); ok {
 		return path
 	}
-	return daemon.Cached(t, anyConsul.Pinned, func(path string) error {
-		return daemon.Build(path, "consul", "github.com/hashicorp/consul")
-	})
+	return goserver.Consul.Pinned(t)
 }
 
 // hasGRPCTLS reports whether Consul has the port grpc_tls. Since 1.14, it's open by default, and older versions refuse

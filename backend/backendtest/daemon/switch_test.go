@@ -25,6 +25,16 @@ func TestMissingServerFailsOnlyIntegrationTests(t *testing.T) {
 	}
 }
 
+func TestOnlyAGapExcusesAMissingServer(t *testing.T) {
+	for gap, want := range map[string]string{"no-such-server": "--- SKIP", "another-server": "--- FAIL"} {
+		c := exec.Command(os.Args[0], "-test.v", "-test.run=^TestMissingServerFailsOnlyIntegrationTests$")
+		c.Env = append(os.Environ(), "FIND_MISSING_SERVER=1", "DLOCK_INTEGRATION=1", `DLOCK_TEST_GAPS=[{"Programs":["`+gap+`"]}]`)
+		if out, _ := c.CombinedOutput(); !strings.Contains(string(out), want) {
+			t.Errorf("without %s: no %q in %q", gap, want, out)
+		}
+	}
+}
+
 const testOfOtherModule = `package other
 
 import (

@@ -18,8 +18,8 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/daemon"
+	"github.com/dlock/dlock/backend/backendtest/internal/startup"
 )
 
 // The tokens of the users. Admin may do everything, and Nobody may do nothing.
@@ -75,12 +75,7 @@ func (s *Server) Tokens(admin string) {
 func (s *Server) launch() {
 	s.t.Helper()
 	s.Daemon = daemon.Start(s.t, s.file("log"), Program(s.t), s.args...)
-	backendtest.Eventually(s.t, "the API server is ready", func() bool {
-		select {
-		case <-s.Exited():
-			s.t.Fatalf("kube-apiserver has ended: %s", s.Log())
-		default:
-		}
+	startup.Await(s.t, "kube-apiserver", s.Daemon, func() bool {
 		status, _ := s.do(http.MethodGet, "/readyz", nil)
 		return status == http.StatusOK
 	})

@@ -62,7 +62,7 @@ func Start(t testing.TB, settings ...string) *Server {
 }
 
 func newServer(t testing.TB, settings []string) *Server {
-	integration.Needs(t, "PostgreSQL")
+	integration.Needs(t, "postgres")
 	s := &Server{t: t, Port: daemon.FreePort(t), Dir: dir(t), settings: settings}
 	t.Cleanup(s.removeSegment)
 	return s
@@ -86,7 +86,7 @@ func empty(t testing.TB) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return daemon.Cached(t, fmt.Sprintf("postgresql-%x", sha256.Sum256(version)), func(path string) error {
+	return daemon.Cached(t, fmt.Sprintf("postgresql-gmt-%x", sha256.Sum256(version)), func(path string) error {
 		work := dir(t)
 		data, password := filepath.Join(work, "data"), filepath.Join(work, "password")
 		if err := os.WriteFile(password, []byte(Password), 0o644); err != nil {
@@ -97,7 +97,9 @@ func empty(t testing.TB) string {
 		if !bytes.Contains(version, []byte(") 10.")) {
 			args = append(args, "--wal-segsize=1")
 		}
-		if out, err := exec.Command(name, args...).CombinedOutput(); err != nil {
+		initdb := exec.Command(name, args...)
+		initdb.Env = append(os.Environ(), "TZ=GMT") // the directory keeps its time zone, and only this one needs no tzdata
+		if out, err := initdb.CombinedOutput(); err != nil {
 			return fmt.Errorf("initdb: %w\n%s", err, out)
 		}
 		name, args = asServer(t, program(t, "postgres"), "--single", "-D", data, "postgres")
@@ -163,14 +165,21 @@ func (s *Server) launch() {
 		args = append(args, "-c", setting)
 	}
 	name, args := asServer(s.t, program(s.t, "postgres"), args...)
-	backendtest.Eventually(s.t, "the server answers", func() bool {
+	var err error
+	started := backendtest.Poll(backendtest.Patience, func() bool {
 		if s.Daemon == nil || ended(s.Daemon) {
 			s.Daemon = daemon.Start(s.t, s.file("log"), name, args...)
 			s.t.Cleanup(s.killIfRunning)
 		}
 		time.Sleep(10 * time.Millisecond)
-		return s.Try("SELECT 1") == nil
+		err = s.Try("SELECT 1")
+		return err == nil
 	})
+	if !started {
+		const shown = 4096 // each attempt repeats the error
+		log := s.Log()
+		s.t.Fatalf("postgres doesn't answer: %v\n%s", err, log[max(0, len(log)-shown):])
+	}
 }
 
 func ended(d *daemon.Daemon) bool {

@@ -10,9 +10,9 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/daemon"
-	"github.com/dlock/dlock/backend/backendtest/internal/prebuilt"
+	"github.com/dlock/dlock/backend/backendtest/internal/startup"
+	"github.com/dlock/dlock/internal/integration/goserver"
 )
 
 // The keys of the only user.
@@ -21,12 +21,7 @@ const (
 	Secret = "s3cret"
 )
 
-const (
-	bucket  = "locks"
-	version = "v1.8.0" // of versitygw
-)
-
-var anyMinIO = prebuilt.Server{Pinned: "versitygw-" + version, Program: "minio", Package: "minio-server=2025.01.20.14.49.07"}
+const bucket = "locks"
 
 // Server is one server on a loopback port, with one bucket.
 type Server struct {
@@ -47,7 +42,7 @@ func Start(t testing.TB, args ...string) *Server {
 	s := &Server{t: t, kind: os.Getenv("DLOCK_TEST_S3"), port: daemon.FreePort(t, 1, 2, 3, 4, 5, 6, 7), dir: daemon.Dir(t), secret: Secret, args: args}
 	if s.kind == "minio" {
 		s.minio = daemon.Find(t, "minio", "make test-versions")
-	} else if path, ok := anyMinIO.Find(t); ok {
+	} else if path, ok := goserver.S3.Substitute(t); ok {
 		s.kind = "minio"
 		s.minio = path
 	}
@@ -64,14 +59,7 @@ func (s *Server) launch() {
 	s.t.Helper()
 	args := s.command()
 	s.Daemon = daemon.Start(s.t, filepath.Join(s.dir, "log"), args[0], args[1:]...)
-	backendtest.Eventually(s.t, "the S3 server answers", func() bool {
-		select {
-		case <-s.Exited():
-			s.t.Fatalf("the S3 server has ended: %s", s.Log())
-		default:
-		}
-		return s.ready()
-	})
+	startup.Await(s.t, "the S3 server", s.Daemon, s.ready)
 }
 
 // Restart kills the server if it lives, and starts it with the same port and data.
@@ -102,8 +90,5 @@ func (s *Server) URL(prefix string) string {
 // Program returns the path of versitygw. It is built once, which takes minutes, and kept in the user's cache directory.
 func Program(t testing.TB) string {
 	t.Helper()
-	dir := daemon.Cached(t, anyMinIO.Pinned, func(path string) error {
-		return daemon.Install(path, "github.com/versity/versitygw/cmd/versitygw@"+version)
-	})
-	return filepath.Join(dir, "versitygw")
+	return filepath.Join(goserver.S3.Pinned(t), "versitygw")
 }

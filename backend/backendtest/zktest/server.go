@@ -21,6 +21,7 @@ import (
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/daemon"
 	"github.com/dlock/dlock/backend/backendtest/internal/datadir"
+	"github.com/dlock/dlock/backend/backendtest/internal/startup"
 )
 
 // Server is one ZooKeeper server on a loopback port.
@@ -71,7 +72,7 @@ func (s *Server) warmUp() {
 	s.t.Helper()
 	c := s.Client()
 	defer c.Close()
-	backendtest.Eventually(s.t, "the first session", func() bool {
+	startup.Await(s.t, "zookeeper", s.Daemon, func() bool {
 		_, _, err := c.Children("/")
 		return err == nil
 	})

@@ -1,7 +1,6 @@
 package programs
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -34,17 +33,21 @@ Acquire::Languages "none";
 `
 
 // newApt fetches the package lists into dir.
-func newApt(dir string) (apt, error) {
-	a := apt{dir: dir}
+func newApt(dir string) (*apt, error) {
+	if err := os.RemoveAll(dir); err != nil { // left by a process that was killed
+		return nil, err
+	}
+	a := &apt{dir: dir}
 	for _, name := range []string{"lists", "archives"} {
 		if err := os.MkdirAll(filepath.Join(dir, name, "partial"), 0o755); err != nil {
-			return a, err
+			return nil, err
 		}
 	}
 	if err := os.WriteFile(filepath.Join(dir, "apt.conf"), fmt.Appendf(nil, aptConfig, dir), 0o644); err != nil {
-		return a, err
+		return nil, err
 	}
-	_, a.updateErr = a.run("update", "-o", "APT::Update::Error-Mode=any")
+	// If a firewall drops packets, each retry waits for its timeout on every source.
+	_, a.updateErr = a.run("update", "-o", "APT::Update::Error-Mode=any", "-o", "Acquire::Retries=1", "-o", "Acquire::http::Timeout=20")
 	return a, nil
 }
 
@@ -52,8 +55,11 @@ func newApt(dir string) (apt, error) {
 // host's dynamic linker.
 func (a apt) download(packages []string) (archives []string, err error) {
 	plan, err := a.run(append([]string{"install", "--simulate"}, packages...)...)
-	if err != nil {
-		return nil, errors.Join(a.updateErr, err)
+	switch {
+	case err != nil && a.updateErr != nil:
+		return nil, fmt.Errorf("can't download %s, because apt couldn't fetch its package lists\n%w", packages[0], a.updateErr)
+	case err != nil:
+		return nil, fmt.Errorf("this system's apt sources don't provide %s\n%w", strings.Join(packages, " with "), err)
 	}
 	var names []string
 	for line := range strings.Lines(plan) {
@@ -62,7 +68,7 @@ func (a apt) download(packages []string) (archives []string, err error) {
 		}
 	}
 	if _, err := a.run(append([]string{"download"}, names...)...); err != nil {
-		return nil, err
+		return nil, fmt.Errorf("the download of %s failed\n%w", packages[0], err)
 	}
 	for _, name := range names {
 		archive, err := firstMatch(a.dir, name+"_*.deb")

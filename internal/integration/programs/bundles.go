@@ -15,12 +15,15 @@ import (
 
 // Bundle is a set of programs that must come from the same place, such as a server and its installer.
 type Bundle struct {
-	Packages []string // in Debian and Ubuntu
-	Services []string // whose tests need it. Empty means all of them
-	Long     bool     // only the suites beyond "make test" need it
+	Packages    []string // in Debian and Ubuntu
+	Services    []string // whose tests need it. Empty means all of them
+	Server      bool     // without it, Services can't be tested at all
+	RefusesRoot bool     // root has to run it as another user
+	Long        bool     // only the suites beyond "make test" need it
 
 	programs      []program
 	file          string      // the absolute path of a library
+	oldest        version     // of the library, or else of the first program
 	hasSubstitute func() bool // reports whether the host has something else that does the job
 }
 
@@ -38,23 +41,26 @@ const ZooKeeperJar = "/usr/share/java/zookeeper.jar"
 var Bundles = []Bundle{
 	{Packages: []string{"procps"}, programs: []program{{name: "ps"}, {name: "pgrep"}, {name: "pkill"}, {name: "kill"}}},
 	{Packages: []string{"curl"}, programs: []program{{name: "curl"}}},
-	{Packages: []string{"strace"}, Services: []string{"file", "redis"}, programs: []program{{name: "strace"}}},
+	{Packages: []string{"strace"}, Services: []string{"file", "redis"}, programs: []program{{name: "strace"}}, oldest: version{5, 11}},
 	{Packages: []string{"tmux"}, Services: []string{"file"}, programs: []program{{name: "tmux"}}},
 	{Packages: []string{"vim-tiny"}, Services: []string{"file"}, programs: []program{{name: "vi", path: "usr/bin/vim.tiny"}}},
 	{Packages: []string{"logrotate"}, Services: []string{"file"}, programs: []program{{name: "logrotate"}}},
 	{
-		Packages: []string{"redis-server"}, Services: []string{"redis", "redlock", "tair"},
+		Packages: []string{"redis-server"}, Services: []string{"redis", "redlock", "tair"}, Server: true, oldest: version{6, 2},
 		programs: []program{{name: "redis-server"}, {name: "redis-cli"}},
 	},
-	{Packages: []string{"etcd-server"}, Services: []string{"etcd", "kubernetes"}, programs: []program{{name: "etcd"}}},
+	{
+		Packages: []string{"etcd-server"}, Services: []string{"etcd", "kubernetes"}, Server: true, oldest: version{3, 4},
+		programs: []program{{name: "etcd"}},
+	},
 	{Packages: []string{"etcd-client"}, Services: []string{"etcd"}, programs: []program{{name: "etcdctl"}}},
 	{
-		Packages: []string{"libzookeeper-java", "default-jre-headless"}, Services: []string{"zookeeper"},
+		Packages: []string{"libzookeeper-java", "default-jre-headless"}, Services: []string{"zookeeper"}, Server: true, oldest: version{3, 5},
 		programs: []program{{name: "java", path: "usr/lib/jvm/default-java/bin/java"}},
 		file:     ZooKeeperJar,
 	},
 	{
-		Packages: []string{"mariadb-server-core", "mariadb-client-core"}, Services: []string{"mysql"},
+		Packages: []string{"mariadb-server-core", "mariadb-client-core"}, Services: []string{"mysql"}, Server: true, oldest: version{10, 6},
 		programs: []program{
 			{name: "mariadbd", args: `--basedir="$root/usr"`},
 			{name: "mariadb-install-db", args: `--basedir="$root/usr"`},
@@ -67,7 +73,7 @@ var Bundles = []Bundle{
 		programs: []program{{name: "mariadb"}, {name: "mysql", path: "usr/bin/mariadb"}},
 	},
 	{
-		Packages: []string{"postgresql"}, Services: []string{"postgres"},
+		Packages: []string{"postgresql"}, Services: []string{"postgres"}, Server: true, RefusesRoot: true, oldest: version{10},
 		programs: programsIn("usr/lib/postgresql/*/bin", "postgres", "initdb", "psql", "pg_basebackup", "pg_dump", "pg_restore"),
 	},
 	{Packages: []string{"pgbouncer"}, Services: []string{"postgres"}, Long: true, programs: []program{{name: "pgbouncer"}}},
@@ -106,21 +112,26 @@ func (b Bundle) Names() (names []string) {
 	return names
 }
 
-// Available reports whether the tests can run without unpacking the bundle first.
+// Available reports whether there is no need to unpack the bundle.
 func (b Bundle) Available() bool {
-	return b.installed() || b.unpacked() || (b.hasSubstitute != nil && b.hasSubstitute())
+	return b.unpacked() || b.installed() || b.substituted()
 }
 
 func (b Bundle) provides(name string) bool { return slices.Contains(b.Names(), name) }
 
+// installed reports whether the host has the whole bundle, in a version that the tests can use.
 func (b Bundle) installed() bool {
 	for _, name := range b.Names() {
 		if _, err := FindInstalled(name); err != nil {
 			return false
 		}
 	}
-	return true
+	return b.checkVersion(FindInstalled) == nil
 }
+
+func (b Bundle) substituted() bool { return b.hasSubstitute != nil && b.hasSubstitute() }
+
+func (b Bundle) comesFromCache() bool { return b.unpacked() && !b.installed() }
 
 func (b Bundle) unpacked() bool { return exists(b.dir()) }
 

@@ -14,7 +14,7 @@ import (
 // Find returns the path of a program, or of a bundle's file that is named by its absolute path.
 func Find(name string) (string, error) {
 	for _, b := range Bundles {
-		if !b.provides(name) || b.installed() || !b.unpacked() {
+		if !b.provides(name) || !b.comesFromCache() {
 			continue
 		}
 		if filepath.IsAbs(name) {
@@ -39,9 +39,15 @@ func FindInstalled(name string) (string, error) {
 	return "", fmt.Errorf("%s is not installed", name)
 }
 
-// Path returns a value for PATH with which scripts find both installed and unpacked programs.
+// Path returns a value for PATH with which scripts get the same programs as Find.
 func Path() string {
-	return strings.Join(append(hostDirs(), UnpackedDirs()...), ":")
+	var dirs []string
+	for _, b := range Bundles {
+		if b.comesFromCache() {
+			dirs = append(dirs, filepath.Join(b.dir(), wrapperDir))
+		}
+	}
+	return strings.Join(append(dirs, hostDirs()...), ":")
 }
 
 // UnpackedDirs returns the directories that contain unpacked programs.

@@ -7,48 +7,62 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"github.com/dlock/dlock/internal/integration/cache"
 )
 
-// Unpack puts the bundles that aren't available yet into the cache, and names each one on progress. A bundle appears there
-// completely or not at all, and a second process waits for the first.
-func Unpack(bundles []Bundle, progress io.Writer) error {
-	work := filepath.Join(CacheDir(), "apt", "work")
-	unlock, err := cache.Lock(work)
-	if err != nil {
-		return err
-	}
-	defer unlock()
-	missing := slices.DeleteFunc(slices.Clone(bundles), Bundle.Available)
-	if len(missing) == 0 {
-		return nil
-	}
-	if err := os.RemoveAll(work); err != nil { // left by a process that was killed
-		return err
-	}
-	defer os.RemoveAll(work)
-	source, err := newApt(work)
-	if err != nil {
-		return err
-	}
-	for _, b := range missing {
-		fmt.Fprintln(progress, " ", strings.Join(b.Packages, " "))
-		if err := b.unpack(source); err != nil {
-			return fmt.Errorf("unpacking %s: %w", b.Packages[0], err)
-		}
-	}
-	return nil
+// Unpacker puts bundles into the cache. From its first download until Close, it makes other processes wait.
+type Unpacker struct {
+	Progress io.Writer // gets the name of each download
+
+	unlock func() // nil until the cache is locked
+	source *apt   // nil until the package lists are fetched
 }
 
-func (b Bundle) unpack(source apt) error {
+func workDir() string { return filepath.Join(CacheDir(), "apt", "work") }
+
+// Unpack makes a bundle available. It appears in the cache completely or not at all. The first line of an error sums it up.
+func (u *Unpacker) Unpack(b Bundle) (err error) {
+	if b.Available() {
+		return nil
+	}
+	if _, err := exec.LookPath("apt-get"); err != nil {
+		return fmt.Errorf("there is no apt to download %s", strings.Join(b.Names(), ", "))
+	}
+	if u.unlock == nil {
+		if u.unlock, err = cache.Lock(workDir()); err != nil {
+			return err
+		}
+	}
+	if b.unpacked() { // by the process that we have waited for
+		return nil
+	}
+	if u.source == nil {
+		fmt.Fprintf(u.Progress, "Downloading the missing programs into %s. Nothing gets installed.\n", CacheDir())
+		if u.source, err = newApt(workDir()); err != nil {
+			return err
+		}
+	}
+	fmt.Fprintln(u.Progress, " ", strings.Join(b.Packages, " "))
+	return b.unpack(u.source)
+}
+
+// Close removes the downloads.
+func (u *Unpacker) Close() {
+	if u.unlock != nil {
+		_ = os.RemoveAll(workDir()) // the next download tries again
+		u.unlock()
+	}
+}
+
+func (b Bundle) unpack(source *apt) error {
 	archives, err := source.download(b.Packages)
 	if err != nil {
 		return err
 	}
 	dir := filepath.Join(source.dir, "bundle")
+	defer os.RemoveAll(dir) // after a failure, the next bundle must not inherit these files
 	if err := os.MkdirAll(filepath.Join(dir, wrapperDir), 0o755); err != nil {
 		return err
 	}

@@ -61,6 +61,12 @@ func check(t *testing.T, err error) {
 	}
 }
 
+func unpackDemo(progress io.Writer) error {
+	u := Unpacker{Progress: progress}
+	defer u.Close()
+	return u.Unpack(Bundles[0])
+}
+
 func wantServer(t *testing.T, want string) {
 	t.Helper()
 	path, err := Find("demo-server")
@@ -74,7 +80,7 @@ const unpackedOutput = "configured\nfirst last\n"
 
 func TestUnpackLeavesTheHostAlone(t *testing.T) {
 	dir := useRepository(t)
-	check(t, Unpack(Bundles, io.Discard))
+	check(t, unpackDemo(io.Discard))
 	wantServer(t, unpackedOutput)
 	if exists(filepath.Join(dir, "hooked")) {
 		t.Error("apt ran one of the host's hooks")
@@ -91,12 +97,12 @@ func TestUnpackAfterAnInterruption(t *testing.T) {
 	whole, err := os.ReadFile(archive)
 	check(t, err)
 	check(t, os.WriteFile(archive, whole[:len(whole)/2], 0o644))
-	if err := Unpack(Bundles, io.Discard); err == nil || Bundles[0].Available() {
+	if err := unpackDemo(io.Discard); err == nil || Bundles[0].Available() {
 		t.Fatalf("half a download gave the error %v, and available = %v", err, Bundles[0].Available())
 	}
 	check(t, os.WriteFile(archive, whole, 0o644))
 	check(t, os.MkdirAll(filepath.Join(CacheDir(), "apt/work/bundle/bin/demo-server"), 0o755))
-	check(t, Unpack(Bundles, io.Discard))
+	check(t, unpackDemo(io.Discard))
 	wantServer(t, unpackedOutput)
 }
 
@@ -106,7 +112,7 @@ func TestConcurrentRunsUnpackOnce(t *testing.T) {
 	var runs sync.WaitGroup
 	for i := range progress {
 		runs.Go(func() {
-			if err := Unpack(Bundles, &progress[i]); err != nil {
+			if err := unpackDemo(&progress[i]); err != nil {
 				t.Error(err)
 			}
 		})
@@ -120,7 +126,7 @@ func TestConcurrentRunsUnpackOnce(t *testing.T) {
 
 func TestOnlyACompleteInstallationReplacesTheCache(t *testing.T) {
 	useRepository(t)
-	check(t, Unpack(Bundles, io.Discard))
+	check(t, unpackDemo(io.Discard))
 	host := t.TempDir()
 	t.Setenv("PATH", host+":"+os.Getenv("PATH"))
 	for _, name := range Bundles[0].Names() {
@@ -128,4 +134,32 @@ func TestOnlyACompleteInstallationReplacesTheCache(t *testing.T) {
 		check(t, os.WriteFile(filepath.Join(host, name), []byte("#!/bin/sh\necho installed\n"), 0o755))
 	}
 	wantServer(t, "installed\n")
+}
+
+func TestUnpackGoesOnAfterAMissingPackage(t *testing.T) {
+	useRepository(t)
+	u := Unpacker{Progress: io.Discard}
+	defer u.Close()
+	err := u.Unpack(Bundle{Packages: []string{"absent"}, programs: []program{{name: "absent"}}})
+	if err == nil || !strings.Contains(err.Error(), "don't provide absent\n") {
+		t.Errorf("got %v", err)
+	}
+	check(t, u.Unpack(Bundles[0]))
+	wantServer(t, unpackedOutput)
+}
+
+func TestPackageReplacesAnOldInstallation(t *testing.T) {
+	useRepository(t)
+	Bundles[0].oldest = version{3, 10}
+	host := t.TempDir()
+	t.Setenv("PATH", host+":"+os.Getenv("PATH"))
+	for _, name := range Bundles[0].Names() {
+		check(t, os.WriteFile(filepath.Join(host, name), []byte("#!/bin/sh\necho demo 3.9\n"), 0o755))
+	}
+	if Bundles[0].CheckVersion() == nil {
+		t.Error("3.9 counts as 3.10 or later")
+	}
+	check(t, unpackDemo(io.Discard))
+	check(t, Bundles[0].CheckVersion())
+	wantServer(t, unpackedOutput)
 }

@@ -20,10 +20,11 @@ var (
 	// commandLine stands for the tests above the services, which only run when no service is chosen.
 	commandLine = []string{"command line"}
 
-	// Every Debian has these.
-	forTest = []requirement{{"flock", "util-linux", nil}, {"bash", "bash", nil}, {"cmp", "diffutils", nil}}
+	// Even plain "go test" needs these.
+	forTest = []requirement{{"bash", "bash", nil}, {"cmp", "diffutils", nil}}
 
 	forTestAll = slices.Concat(forTest, []requirement{
+		{"flock", "util-linux", nil},
 		{"gcc", "gcc", []string{"redis", "mysql"}}, // builds a library that changes the time
 		{"/usr/include/dlfcn.h", "libc6-dev", []string{"redis", "mysql"}},
 		{"python3", "python3", []string{"redis", "consul"}},
@@ -101,15 +102,19 @@ func (s suite) missingRequirements() (names, packages []string) {
 	return names, packages
 }
 
-func (s suite) missingBundles() (missing []programs.Bundle) {
+func (s suite) bundles() (needed []programs.Bundle) {
 	if s.target == "test-systemd" { // its guest has its own programs
 		return nil
 	}
 	for _, b := range programs.Bundles {
-		needed := s.covers(b.Services) && (!b.Long || s.target != "test")
-		if needed && !b.Available() {
-			missing = append(missing, b)
+		if s.covers(b.Services) && (!b.Long || s.target != "test") {
+			needed = append(needed, b)
 		}
 	}
-	return missing
+	return needed
+}
+
+// needsNoServer reports whether the suite imitates a service in its own process.
+func (s suite) needsNoServer(service string) bool {
+	return service == "kubernetes" && !slices.Contains(s.services, service)
 }

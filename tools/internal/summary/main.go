@@ -1,5 +1,6 @@
 // Command summary reads the output of one or more "go test -json". It prints what plain go test would, and ends with a
 // summary that names the tests that failed or were left out. It exits with 1 if a test failed.
+// Its arguments are the lock services that the run was meant to test.
 package main
 
 import (
@@ -8,6 +9,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"log"
 	"maps"
 	"os"
 	"regexp"
@@ -17,10 +19,17 @@ import (
 	"github.com/dlock/dlock/internal/integration"
 )
 
+const module = "github.com/dlock/dlock"
+
 func main() {
 	noSkips := flag.Bool("no-skips", false, "also fail if a test was left out")
+	imitated := flag.String("imitated", "", "the services that have no real server")
 	flag.Parse()
-	if !summarize(os.Stdin, os.Stdout, *noSkips) {
+	gaps, err := integration.Gaps()
+	if err != nil {
+		log.Fatal(err)
+	}
+	if !summarize(os.Stdin, os.Stdout, scope{flag.Args(), strings.Fields(*imitated), gaps}, *noSkips) {
 		os.Exit(1)
 	}
 }
@@ -29,7 +38,7 @@ func main() {
 type test struct{ Package, Test string }
 
 func (t test) String() string {
-	return strings.TrimSpace(strings.Replace(t.Package, "github.com/dlock/dlock", ".", 1) + " " + t.Test)
+	return strings.TrimSpace(strings.Replace(t.Package, module, ".", 1) + " " + t.Test)
 }
 
 // event is described by "go doc test2json".
@@ -41,13 +50,14 @@ type event struct {
 type report struct {
 	out     io.Writer
 	running map[test][]string // the output so far
+	ran     map[string]bool   // the packages in which a test has run
 	passed  int
 	failed  []test
 	leftOut map[test]string // the reason
 }
 
-func summarize(in io.Reader, out io.Writer, noSkips bool) (ok bool) {
-	r := report{out: out, running: map[test][]string{}, leftOut: map[test]string{}}
+func summarize(in io.Reader, out io.Writer, s scope, noSkips bool) (ok bool) {
+	r := report{out: out, ran: map[string]bool{}, running: map[test][]string{}, leftOut: map[test]string{}}
 	for lines := bufio.NewReader(in); ; {
 		line, err := lines.ReadString('\n')
 		var e event
@@ -60,7 +70,7 @@ func summarize(in io.Reader, out io.Writer, noSkips bool) (ok bool) {
 			break
 		}
 	}
-	r.print()
+	r.print(s)
 	if noSkips && len(r.leftOut) > 0 {
 		fmt.Fprintln(out, "FAIL: NO_SKIPS is set, but tests were left out")
 		return false
@@ -99,6 +109,7 @@ func (r *report) add(e event) {
 
 // finish returns the output of a test that has ended.
 func (r *report) finish(t test) string {
+	r.ran[t.Package] = true
 	defer delete(r.running, t)
 	return strings.Join(r.running[t], "")
 }
@@ -127,7 +138,7 @@ func skipReason(output string) string {
 	return messages[len(messages)-1][1]
 }
 
-func (r *report) print() {
+func (r *report) print(s scope) {
 	groups := map[string][]string{}
 	for t, reason := range r.leftOut {
 		heading := fmt.Sprintf("Left out, entirely or in part (%s):", reason)
@@ -138,7 +149,8 @@ func (r *report) print() {
 	}
 	for _, heading := range slices.Backward(slices.Sorted(maps.Keys(groups))) { // failures come last
 		slices.Sort(groups[heading])
-		fmt.Fprintf(r.out, "\n%s\n  %s\n", heading, strings.Join(groups[heading], "\n  "))
+		printList(r.out, heading, groups[heading])
 	}
+	s.print(r.out, r.ran)
 	fmt.Fprintf(r.out, "\n%d passed, %d failed, %d skipped\n", r.passed, len(r.failed), len(r.leftOut))
 }

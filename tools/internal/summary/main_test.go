@@ -2,11 +2,14 @@ package main
 
 import (
 	"bytes"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/dlock/dlock/internal/integration"
 )
 
 const sample = `package sample
@@ -45,7 +48,7 @@ func TestSummary(t *testing.T) {
 	} {
 		events, _ := exec.Command("go", "test", "-C", dir, "-vet=off", "-json", tt.flag, ".").Output() // the events tell the result
 		var out strings.Builder
-		ok := summarize(bytes.NewReader(events), &out, tt.noSkips)
+		ok := summarize(bytes.NewReader(events), &out, scope{}, tt.noSkips)
 		if got := out.String(); ok != tt.ok || !strings.Contains(got, tt.want) || strings.Contains(got, "noise") {
 			t.Errorf("%s: ok = %v, want %v and %q:\n%s", tt.flag, ok, tt.ok, tt.want, got)
 		}
@@ -55,7 +58,31 @@ func TestSummary(t *testing.T) {
 func TestFailureOfGoTestItself(t *testing.T) {
 	const events = `{"Action":"pass","Package":"sample","Test":"TestPass"}` + "\n" + `{"Action":"fail"}`
 	var out strings.Builder
-	if summarize(strings.NewReader(events), &out, false) {
+	if summarize(strings.NewReader(events), &out, scope{}, false) {
 		t.Errorf("it passes:\n%s", &out)
+	}
+}
+
+func TestSummaryNamesTheServices(t *testing.T) {
+	var events, out strings.Builder
+	for _, service := range []string{"file", "tair", "etcd"} { // etcd also has tests that need no server
+		fmt.Fprintf(&events, `{"Action":"pass","Package":"%s/backend/%s","Test":"TestPass"}`+"\n", module, service)
+	}
+	s := scope{services: []string{"file", "tair", "etcd", "s3"}, imitated: []string{"tair"}, gaps: []integration.Gap{
+		{Programs: []string{"etcd"}, Services: []string{"etcd"}, Reason: "too old"},
+		{Programs: []string{"tmux"}, Reason: "no network"},
+	}}
+	const want = `
+Missing helper programs:
+  tmux: no network
+
+Services not tested:
+  etcd: too old
+  s3: its tests didn't run
+
+Services tested: file, tair (imitated)
+`
+	if ok := summarize(strings.NewReader(events.String()), &out, s, false); !ok || !strings.HasPrefix(out.String(), want) {
+		t.Errorf("ok = %v:\n%s", ok, &out)
 	}
 }

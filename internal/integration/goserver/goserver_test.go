@@ -1,4 +1,4 @@
-package prebuilt
+package goserver
 
 import (
 	"os"
@@ -9,7 +9,7 @@ import (
 	"github.com/dlock/dlock/internal/integration/cache"
 )
 
-func TestFind(t *testing.T) {
+func TestFindSubstitute(t *testing.T) {
 	const installs, fails = `/bin/mkdir "$5"`, "exit 1"
 	for name, tt := range map[string]struct {
 		anyVersion string
@@ -44,7 +44,7 @@ func TestFind(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			path, ok := Server{Pinned: "server-2", Program: "server", Package: "server=1"}.Find(t)
+			path, ok := Server{pinned: "server-2", substitute: "server", condaPackage: "server=1"}.findSubstitute()
 			if ok != (tt.want != "") || !strings.HasSuffix(path, tt.want) {
 				t.Errorf("found %q, %v; want %q", path, ok, tt.want)
 			}
