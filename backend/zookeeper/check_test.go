@@ -127,10 +127,5 @@ func TestNumbersThatAreUsedUp(t *testing.T) {
 	if !errors.Is(err, backend.ErrUnavailable) || !strings.Contains(err.Error(), "the numbers of the queue are used up below /x/j: let nobody use the lock") {
 		t.Errorf("%v", err)
 	}
-	// The proxy hides the entry's real name, so the entry only disappears when its session is closed in the background.
-	backendtest.Eventually(t, "the entry is gone", func() bool {
-		s := backendtest.InspectOne(t, direct, "j")
-		return len(s.Holders)+len(s.Waiters) == 0
-	})
-	backendtest.MustRelease(t, backendtest.MustAcquire(t, direct, backendtest.NoWait(exclusive(30*time.Second))))
+	backendtest.MustRelease(t, backendtest.MustAcquire(t, direct, backendtest.NoWait(exclusive(30*time.Second)))) // the entry is gone
 }

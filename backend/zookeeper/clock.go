@@ -49,11 +49,6 @@ func (c *clock) every() time.Duration {
 	return lag / (lag/max(1, pace) + 1)
 }
 
-// maxReuseAge returns until what age a session may get another lock. The first leases of that lock count from the start of
-// the session, so they are as long as later ones only if it takes the lock before a first renewal would have been due. Half of
-// that time is left for taking it.
-func (c *clock) maxReuseAge() time.Duration { return c.every() / 2 }
-
 // connected handles a new connection, whose first request was sent at sent.
 func (c *clock) connected(sent boottime.Instant, granted time.Duration) {
 	c.granted, c.answered, c.base = granted, nil, max(c.base, sent)

@@ -152,26 +152,3 @@ func TestLeaseAfterAnyWaitSurvivesASlowRenewal(t *testing.T) {
 		})
 	}
 }
-
-func TestReusedSessionShortensNoLease(t *testing.T) {
-	t.Parallel()
-	for timeout := time.Second; timeout <= 5*time.Minute; timeout += time.Second {
-		shortestLease := func(age time.Duration) time.Duration {
-			var c clock
-			c.connected(at(0), timeout)
-			shortest := timeout
-			for now := at(0).Add(age); now < at(0).Add(timeout); now = now.Add(c.every()) {
-				c.heard(now)
-				c.wrote(now)
-				shortest = min(shortest, c.lease(now).TTL)
-			}
-			return shortest
-		}
-		oldest := (&clock{granted: timeout}).maxReuseAge()
-		for age := oldest; age > 0; age -= oldest / 10 {
-			if reused, fresh := shortestLease(age), shortestLease(0); reused < fresh {
-				t.Fatalf("a session of %v that is %v old has a lease of %v, and a new one at least %v", timeout, age, reused, fresh)
-			}
-		}
-	}
-}

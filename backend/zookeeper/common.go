@@ -57,10 +57,7 @@ func (b *Backend) borrowLock(ctx context.Context, name string) (l lock, done fun
 	u := &use{}
 	s := b.join(u, 1, func(s *session) bool { return s.holds.Load() })
 	if s == nil {
-		s = b.join(u, 1, anySession)
-	}
-	if s == nil {
-		s = b.reuse(u, anySession)
+		s = b.join(u, 1, func(*session) bool { return true })
 	}
 	if s == nil {
 		if s, err = b.joinCommon(u); err != nil {

@@ -124,7 +124,6 @@ func (s *session) dial(_, address string, _ time.Duration) (net.Conn, error) {
 		s.dialErr = err
 	}
 	if err != nil {
-		go s.makeRoom() // with TLS, this is how maxClientCnxns shows
 		return nil, err
 	}
 	s.wire = &wire{Conn: c, s: s, address: address, greeting: retry.Sent(ctx, address)}

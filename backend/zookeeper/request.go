@@ -116,7 +116,6 @@ func (s *session) do(ctx context.Context, send func(*zk.Conn) error) error {
 	case <-s.life.Done():
 		return s.expiredError()
 	case <-ctx.Done():
-		s.reusable.Store(false) // the request may still create a node
 		up, why := s.isUp()
 		if up {
 			why = nil

@@ -23,9 +23,6 @@ type session struct {
 	asked time.Duration // the timeout
 	holds atomic.Bool   // the session holds a lock
 
-	opened   boottime.Instant
-	reusable atomic.Bool // it was opened for a lock, and no request or connection has failed; see idle.go
-
 	life      context.Context // ends when the session has expired, or when we have closed it
 	markEnded context.CancelFunc
 
@@ -58,10 +55,9 @@ type session struct {
 // open starts a session. The server may grant another timeout.
 func (b *Backend) open(timeout time.Duration) (*session, error) {
 	const sendBuffer = 256 << 10 // bytes, more than any of our requests
-	idle.close(b.owns)           // none of them fits, and they must not add to the connections
 	s := &session{
 		b: b, server: strings.Join(b.opts.Addrs, ","), asked: timeout, uses: map[*use]bool{}, pending: map[chan struct{}]bool{}, unreachable: make(chan struct{}, 1),
-		hurry: make(chan struct{}), cameUp: make(chan struct{}), watched: map[string]bool{}, opened: b.clock(),
+		hurry: make(chan struct{}), cameUp: make(chan struct{}), watched: map[string]bool{},
 	}
 	s.life, s.markEnded = context.WithCancel(context.Background())
 	timeout = min(timeout, math.MaxInt32*time.Millisecond)
@@ -108,7 +104,6 @@ func (s *session) rejected(why rejection) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.dialErr = why
-	go s.makeRoom()
 }
 
 // heard handles the answer to a request.

@@ -33,9 +33,6 @@ func (b *Backend) share(timeout time.Duration) (*session, *use, error) {
 	}
 	u := &use{changed: make(chan struct{}, 1), paths: map[string]bool{}}
 	fits := func(s *session) bool { return s.asked == timeout && (b.common == nil || s != b.common.s) }
-	if s := b.reuse(u, fits); s != nil {
-		return s, u, nil
-	}
 	if s := b.join(u, mostSessions, fits); s != nil {
 		return s, u, nil
 	}
@@ -43,7 +40,6 @@ func (b *Backend) share(timeout time.Duration) (*session, *use, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	s.reusable.Store(true)
 	b.add(s, u)
 	return s, u, nil
 }
@@ -92,8 +88,8 @@ func (b *Backend) markHolder(s *session, u *use) {
 	s.moved.Store(false) // a move during the wait must not cost the holder its own
 }
 
-// leave ends a part that has no nodes left. The last one ends the session, or leaves it idle. A second call does nothing.
-// For a session that isn't shared, u is nil.
+// leave ends a part that has no nodes left. The last one ends the session. A second call does nothing. For a session that
+// isn't shared, u is nil.
 func (b *Backend) leave(s *session, u *use) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -101,9 +97,6 @@ func (b *Backend) leave(s *session, u *use) {
 }
 
 func (b *Backend) leaveLocked(s *session, u *use) {
-	if u != nil && !s.uses[u] {
-		return
-	}
 	s.mu.Lock()
 	delete(s.uses, u)
 	s.mu.Unlock()
@@ -112,7 +105,7 @@ func (b *Backend) leaveLocked(s *session, u *use) {
 		holds = holds || other.holds
 	}
 	s.holds.Store(holds)
-	if len(s.uses) == 0 && !idle.keep(s) {
+	if len(s.uses) == 0 {
 		b.end(s)
 	}
 }
@@ -123,12 +116,8 @@ func (l lock) leaveAfter(err error, u *use, token string) {
 	u.ended.Do(func() {
 		l.b.mu.Lock()
 		defer l.b.mu.Unlock()
-		mayBeLeft := err != nil || u.unanswered
-		if mayBeLeft {
-			l.s.reusable.Store(false)
-		}
 		l.b.leaveLocked(l.s, u)
-		if mayBeLeft && len(l.s.uses) > 0 {
+		if (err != nil || u.unanswered) && len(l.s.uses) > 0 {
 			l.s.leftovers++
 			go l.removeLeftovers(token)
 		}

@@ -94,6 +94,24 @@ func TestWaiterLeavesASilentConnection(t *testing.T) {
 	backendtest.MustRelease(t, h)
 }
 
+// A request that doesn't wait gets only one attempt, which must not be spent on the connection of an earlier lock.
+func TestServerFallsSilentBetweenTwoLocks(t *testing.T) {
+	t.Parallel()
+	server := zktest.Start(t)
+	host := relay.New(t, server.Addr())
+	balancer := relay.New(t, host.Addr())
+	b := dial(t, "zk://"+balancer.Addr()+"/x")
+	for range 2 { // the first round warms up the server
+		backendtest.MustRelease(t, backendtest.MustAcquire(t, b, exclusive(longTTL)))
+	}
+	balancer.Route(server.Addr())
+	host.Hole()
+	req := backendtest.NoWait(exclusive(longTTL))
+	req.Outage = 0
+	req.Connect = backendtest.Patience
+	backendtest.MustRelease(t, backendtest.MustAcquire(t, b, req))
+}
+
 func TestHolderStaysIfAllServersAreSlow(t *testing.T) {
 	t.Parallel()
 	server := zktest.Start(t)

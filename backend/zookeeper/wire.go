@@ -114,7 +114,6 @@ func (w *wire) Close() error {
 	} else {
 		w.s.breaks.Add(1)
 	}
-	w.s.reusable.Store(false)
 	w.closed = true
 	w.expectAnswer()
 	w.stopWaiting()

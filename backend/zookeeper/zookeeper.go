@@ -12,7 +12,7 @@
 // Other persistent nodes remember the last run and the period. See lastrun.go and period.go.
 //
 // Each lock of a dlock run has a session, which it shares only in a process with many locks. Its lease is the timeout of
-// that session. See clock, sharing.go and idle.go.
+// that session. See clock and sharing.go.
 package zookeeper
 
 import (
@@ -92,7 +92,6 @@ func (b *Backend) end(s *session) {
 // would release the lock.
 func (b *Backend) Close() error {
 	b.calls.Close()
-	idle.close(b.owns)
 	b.mu.Lock()
 	b.closed = true
 	for s := range b.sessions {
