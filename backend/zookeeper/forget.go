@@ -25,7 +25,7 @@ func (b *Backend) Forget(ctx context.Context, name string) error {
 }
 
 func (l lock) forget(ctx context.Context, name string) error {
-	changes, err := l.forgetRuns(ctx)
+	changes, complete, err := l.forgetRuns(ctx)
 	if err != nil {
 		return err
 	}
@@ -36,6 +36,8 @@ func (l lock) forget(ctx context.Context, name string) error {
 	case len(now.entries) > 0:
 		_, err := l.evict(ctx, slices.DeleteFunc(now.entries, func(e entry) bool { return !e.detached }))
 		return cmp.Or(err, fmt.Errorf("%w: the lock %q is held or waited for", backend.ErrInvalid, name))
+	case !complete:
+		return cmp.Or(l.foldCrashed(ctx), errChanged)
 	case now.missing && len(changes) > 0: // this fails if somebody has come since
 		changes = append(changes, &zk.CreateRequest{Path: l.dir, Acl: l.b.opts.acl()}, &zk.DeleteRequest{Path: l.dir})
 	case !now.missing && !now.foreign && now.stat.DataLength == 0 && now.stat.NumChildren == 0: // no other program needs it
@@ -47,8 +49,9 @@ func (l lock) forget(ctx context.Context, name string) error {
 	return err
 }
 
-// forgetRuns returns the requests that delete the runs and the period, unless these change.
-func (l lock) forgetRuns(ctx context.Context) (changes []any, err error) {
+// forgetRuns returns the requests that delete the runs and the period, unless these change. They are incomplete if
+// there are too many runs for one step.
+func (l lock) forgetRuns(ctx context.Context) (changes []any, complete bool, err error) {
 	var tokens []string
 	var last lastRun
 	var period zk.Stat
@@ -56,13 +59,24 @@ func (l lock) forgetRuns(ctx context.Context) (changes []any, err error) {
 		func() (err error) { tokens, err = l.s.children(ctx, l.runs); return err },
 		func() (err error) { last, err = l.readLast(ctx); return err },
 		func() (err error) { _, period, err = l.s.get(ctx, l.period); return err })
-	for _, token := range tokens {
-		changes = append(changes, &zk.DeleteRequest{Path: l.runNode(token), Version: anyVersion})
-	}
+	changes, rest := l.runDeletions(tokens)
 	for path, stat := range map[string]zk.Stat{l.runs: last.stat, l.period: period} {
 		if stat.Czxid != 0 {
 			changes = append(changes, &zk.DeleteRequest{Path: path, Version: stat.Version})
 		}
 	}
-	return changes, err
+	return changes, len(rest) == 0, err
+}
+
+// foldCrashed merges the crashed runs into the last run, which still shows the crash if the lock isn't forgotten after all.
+func (l lock) foldCrashed(ctx context.Context) error {
+	last, err := l.readLast(ctx)
+	if err != nil {
+		return err
+	}
+	crashed, err := l.crashedRuns(ctx)
+	if err != nil || len(crashed) == 0 {
+		return err
+	}
+	return l.replaceCrashed(ctx, last, crashed, lastOf(last, crashed))
 }

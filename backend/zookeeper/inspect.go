@@ -43,7 +43,7 @@ func (b *Backend) Inspect(ctx context.Context, names ...string) ([]backend.Statu
 	return in.Run(ctx)
 }
 
-// pipelined is how many locks Inspect reads at the same time. The client library cannot read several nodes in one request.
+// pipelined is how many locks or runs are read at the same time. The client library cannot read several nodes in one request.
 const pipelined = 256
 
 // parts says which nodes of a lock exist.

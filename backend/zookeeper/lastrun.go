@@ -5,7 +5,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
+	"sync"
 
 	"github.com/go-zookeeper/zk"
 
@@ -78,20 +80,34 @@ func (l lock) crashedRuns(ctx context.Context) (map[string]*record.Run, error) {
 	if err != nil {
 		return nil, err
 	}
-	crashed := map[string]*record.Run{}
+	return l.readRuns(ctx, slices.DeleteFunc(tokens, func(token string) bool {
+		return slices.ContainsFunc(now.entries, func(e entry) bool { return e.token == token })
+	}))
+}
+
+// readRuns returns those of these runs that still have a node, by token. A crowd can leave thousands, and reading them one
+// by one would use up the lease of the next holder.
+func (l lock) readRuns(ctx context.Context, tokens []string) (map[string]*record.Run, error) {
+	var mu sync.Mutex
+	runs := map[string]*record.Run{}
+	var reads []func() error
 	for _, token := range tokens {
-		if slices.ContainsFunc(now.entries, func(e entry) bool { return e.token == token }) {
-			continue
-		}
-		host, stat, err := l.s.get(ctx, l.runNode(token))
-		if err != nil {
+		reads = append(reads, func() error {
+			host, stat, err := l.s.get(ctx, l.runNode(token))
+			if stat.Czxid != 0 {
+				mu.Lock()
+				defer mu.Unlock()
+				runs[token] = &record.Run{Host: string(host), Start: serverTime(stat.Ctime), Tracked: stat.Version >= trackedVersion}
+			}
+			return err
+		})
+	}
+	for batch := range slices.Chunk(reads, pipelined) {
+		if err := together(batch...); err != nil {
 			return nil, err
 		}
-		if stat.Czxid != 0 { // otherwise it has ended since we read the tokens
-			crashed[token] = &record.Run{Host: string(host), Start: serverTime(stat.Ctime), Tracked: stat.Version >= trackedVersion}
-		}
 	}
-	return crashed, nil
+	return runs, nil
 }
 
 // lastOf returns the last run, after the crashed ones have been added.
@@ -118,14 +134,40 @@ func (l lock) tidyRuns(ctx context.Context, own int32, now record.Time) (lastRun
 		if err != nil || len(crashed) == 0 && !queued.InFuture(last.run, now) {
 			return last, err
 		}
-		changes := []any{l.write(last, lastOf(last, crashed).NotAfter(now))}
-		for token := range crashed {
-			changes = append(changes, &zk.DeleteRequest{Path: l.runNode(token), Version: anyVersion})
-		}
-		if _, err = l.multi(ctx, changes...); err != nil && !is(err, zk.ErrBadVersion, zk.ErrNoNode) {
+		err = l.replaceCrashed(ctx, last, crashed, lastOf(last, crashed).NotAfter(now))
+		if err != nil && !is(err, zk.ErrBadVersion, zk.ErrNoNode) {
 			return last, err
 		}
 	}
+}
+
+// replaceCrashed makes newest the last run, and deletes the nodes of the crashed runs, in as many requests as that takes.
+// Each request includes the write, so no crash is lost if a later one fails.
+func (l lock) replaceCrashed(ctx context.Context, last lastRun, crashed map[string]*record.Run, newest *record.Run) error {
+	for tokens := slices.Collect(maps.Keys(crashed)); ; {
+		deletions, rest := l.runDeletions(tokens)
+		results, err := l.multi(ctx, append([]any{l.write(last, newest)}, deletions...)...)
+		if err != nil || len(rest) == 0 {
+			return err
+		}
+		last.stat = *results[0].Stat
+		tokens = rest
+	}
+}
+
+// runDeletions returns deletions for as many of these runs as fit into half a request, and the tokens of the others.
+func (l lock) runDeletions(tokens []string) (deletions []any, rest []string) {
+	const overhead = 17 // bytes of a deletion, apart from its path
+	size := 0
+	for i, token := range tokens {
+		if size >= sendBuffer/2 {
+			return deletions, tokens[i:]
+		}
+		node := l.runNode(token)
+		size += overhead + len(node)
+		deletions = append(deletions, &zk.DeleteRequest{Path: node, Version: anyVersion})
+	}
+	return deletions, nil
 }
 
 // endRun makes changes to the queue, and deletes the node of the run, if there is one. In the same step, it adds ended to

@@ -52,9 +52,11 @@ type session struct {
 	cameUp chan struct{} // closed and replaced whenever a server accepts the session
 }
 
+// sendBuffer is the size of the largest request, in bytes.
+const sendBuffer = 256 << 10
+
 // open starts a session. The server may grant another timeout.
 func (b *Backend) open(timeout time.Duration) (*session, error) {
-	const sendBuffer = 256 << 10 // bytes, more than any of our requests
 	s := &session{
 		b: b, server: strings.Join(b.opts.Addrs, ","), asked: timeout, uses: map[*use]bool{}, pending: map[chan struct{}]bool{}, unreachable: make(chan struct{}, 1),
 		hurry: make(chan struct{}), cameUp: make(chan struct{}), watched: map[string]bool{},
