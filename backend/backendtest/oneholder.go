@@ -29,6 +29,9 @@ func (s Service) faults(l backend.Limits) (tests []test) {
 	if s.DialVia != nil && !l.EndsWithConnection {
 		tests = append(tests, test{"a renewal leaves silent connections", renewalLeavesSilentConnections, nil})
 	}
+	if s.DialVia != nil && usesHTTP(l) && canReportAnswers() {
+		tests = append(tests, test{"a queued renewal is not repeated", queuedRenewalIsNotRepeated, nil})
+	}
 	if s.Newer != nil {
 		tests = append(tests, test{"a newer format is refused and left alone", newerFormat, nil})
 	}

@@ -21,6 +21,8 @@ import (
 	"github.com/dlock/dlock/backend/internal/pending"
 	"github.com/dlock/dlock/backend/internal/watches"
 	"github.com/dlock/dlock/backend/record"
+	"github.com/dlock/dlock/internal/httpclient"
+	"github.com/dlock/dlock/internal/inflight"
 )
 
 const (
@@ -42,6 +44,7 @@ type Backend struct {
 	marked   atomic.Bool // startAndMark has been called before
 	calls    pending.Calls
 	watches  watches.Limit
+	limiter  *inflight.Limiter
 
 	mu      sync.Mutex
 	current *client // nil until the first request
@@ -60,7 +63,7 @@ func New(opts Options) *Backend {
 	if opts.Warn == nil {
 		opts.Warn = func(string) {}
 	}
-	b := &Backend{opts: opts}
+	b := &Backend{opts: opts, limiter: httpclient.NewLimiter(opts.address(), mostRequests)}
 	b.reloader.Read, b.reloader.Address, b.reloader.Warn = opts.Reload, func(o Options) string { return o.address() }, opts.Warn
 	return b
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/backend/queue"
 	"github.com/dlock/dlock/internal/boottime"
+	"github.com/dlock/dlock/internal/inflight"
 )
 
 // hold is a lock that this process holds, or a detached lock.
@@ -28,6 +29,7 @@ type hold struct {
 	older    []queue.StoredRun // runs that the result of this one replaces
 	lost     chan error        // nil for a detached lock
 	unwatch  context.CancelFunc
+	renewals inflight.Renewals
 }
 
 // newHold returns the lock that e holds according to v.
@@ -45,6 +47,10 @@ func (h *hold) Grant() backend.Grant { return h.grant }
 
 // Renew extends the lease by renewing the session, and that of a group of shared holders.
 func (h *hold) Renew(ctx context.Context) (backend.Lease, error) {
+	return h.renewals.Overlap(ctx, h.b.limiter, h.renew)
+}
+
+func (h *hold) renew(ctx context.Context) (backend.Lease, error) {
 	if h.detached {
 		return h.renewDetached(ctx)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/internal/dial"
 	"github.com/dlock/dlock/internal/httpclient"
+	"github.com/dlock/dlock/internal/inflight"
 	"github.com/dlock/dlock/internal/limited"
 	"github.com/dlock/dlock/internal/retry"
 )
@@ -33,13 +34,13 @@ type client struct {
 	token   string // proves the login; empty before it
 }
 
-func newClient(o Options) *client {
+func newClient(o Options, limiter *inflight.Limiter) *client {
 	connections := httpclient.Options{TLS: o.TLS, Direct: true, Idle: parallelBatches}
 	if len(o.Hosts) > 1 {
 		connections.Dial = dialMember
 	}
 	transport := httpclient.NewTransport(connections)
-	return &client{login: o.Login, usual: httpclient.New(httpclient.Bounded(transport, mostRequests)), watches: httpclient.New(transport.Clone())}
+	return &client{login: o.Login, usual: httpclient.New(httpclient.Bounded(transport, limiter)), watches: httpclient.New(transport.Clone())}
 }
 
 func (c *client) close() {
@@ -86,7 +87,7 @@ func (b *Backend) send(ctx context.Context, r request) error {
 	return b.reloader.Connect(b.opts.String(), func() error { return b.sendLoggedIn(ctx, r) }, refused, func(o Options) {
 		if (o.TLS != nil) == (b.opts.TLS != nil) {
 			o.Hosts = b.opts.Hosts
-			b.client.Swap(newClient(o)).close()
+			b.client.Swap(newClient(o, b.limiter)).close()
 		}
 	})
 }

@@ -20,6 +20,8 @@ import (
 	"github.com/dlock/dlock/backend/internal/pending"
 	"github.com/dlock/dlock/backend/internal/watches"
 	"github.com/dlock/dlock/backend/record"
+	"github.com/dlock/dlock/internal/httpclient"
+	"github.com/dlock/dlock/internal/inflight"
 )
 
 // Options describe where the locks are.
@@ -82,6 +84,7 @@ type Backend struct {
 	raised   sync.Once // warns about a TTL that etcd has raised
 	calls    pending.Calls
 	watches  watches.Limit
+	limiter  *inflight.Limiter
 
 	unanswered atomic.Bool // a request has failed, and may still arrive
 }
@@ -100,9 +103,9 @@ func New(opts Options) *Backend {
 	if opts.Warn == nil {
 		opts.Warn = func(string) {}
 	}
-	b := &Backend{opts: opts}
+	b := &Backend{opts: opts, limiter: httpclient.NewLimiter(opts.String(), mostRequests)}
 	b.reloader.Read, b.reloader.Address, b.reloader.Warn = opts.Reload, func(o Options) string { return o.String() }, opts.Warn
-	b.client.Store(newClient(opts))
+	b.client.Store(newClient(opts, b.limiter))
 	b.server.Store(rand.Uint32())
 	return b
 }

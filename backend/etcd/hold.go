@@ -10,6 +10,7 @@ import (
 	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/backend/internal/queued"
 	"github.com/dlock/dlock/backend/queue"
+	"github.com/dlock/dlock/internal/inflight"
 )
 
 // renewPause is the time between two renewals if an old leader answered the first one.
@@ -30,6 +31,8 @@ type hold struct {
 
 	lost chan error // nil for a detached lock
 	stop context.CancelFunc
+
+	renewals inflight.Renewals
 }
 
 // newHold returns the lock that e holds according to s.
@@ -111,6 +114,10 @@ func (h *hold) read(ctx context.Context) (entry, header, error) {
 
 // Renew extends the lease.
 func (h *hold) Renew(ctx context.Context) (backend.Lease, error) {
+	return h.renewals.Overlap(ctx, h.b.limiter, h.renew)
+}
+
+func (h *hold) renew(ctx context.Context) (backend.Lease, error) {
 	if h.entry.Owner.Kind != backend.Run {
 		return h.renewDetached(ctx)
 	}

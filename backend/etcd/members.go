@@ -29,6 +29,15 @@ func (b *Backend) sendAs(ctx context.Context, c *client, r request) error {
 	if err != nil {
 		return err
 	}
+	caller := ctx
+	if r.path != watchPath { // a server's head start must not run out in our own queue
+		turn, leave, err := b.limiter.Enter(ctx, b.host(b.server.Load()))
+		if err != nil {
+			return b.networkError(err)
+		}
+		defer leave()
+		ctx = turn
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	next, untried, running := b.server.Load(), len(b.opts.Hosts), 0
@@ -63,7 +72,7 @@ func (b *Backend) sendAs(ctx context.Context, c *client, r request) error {
 				}
 				return err
 			}
-			if r.path != watchPath && !backend.Unchanged(err) && !errors.Is(ctx.Err(), context.Canceled) {
+			if r.path != watchPath && !backend.Unchanged(err) && !errors.Is(caller.Err(), context.Canceled) {
 				b.unanswered.Store(true)
 			}
 			b.server.CompareAndSwap(got.server, got.server+1)

@@ -18,6 +18,7 @@ import (
 
 	"github.com/dlock/dlock/backend/record"
 	"github.com/dlock/dlock/internal/httpclient"
+	"github.com/dlock/dlock/internal/inflight"
 	"github.com/dlock/dlock/internal/limited"
 )
 
@@ -31,7 +32,7 @@ type session struct {
 }
 
 // connect gets credentials. It sends no request to the server.
-func (c *cluster) connect(ctx context.Context, clock *record.HTTPClock) (*session, error) {
+func (c *cluster) connect(ctx context.Context, clock *record.HTTPClock, limiter *inflight.Limiter) (*session, error) {
 	c, err := c.login(ctx)
 	if err != nil {
 		return nil, err
@@ -51,12 +52,12 @@ func (c *cluster) connect(ctx context.Context, clock *record.HTTPClock) (*sessio
 		config.Certificates = []tls.Certificate{pair}
 	}
 	transport := httpclient.NewTransport(httpclient.Options{TLS: config, Proxy: c.proxy})
-	return &session{c, httpclient.New(clock.Transport(httpclient.Bounded(transport, mostRequests)))}, nil
+	return &session{c, httpclient.New(clock.Transport(httpclient.Bounded(transport, limiter)))}, nil
 }
 
 // newSession returns a session with new credentials, and their end.
 func (b *Backend) newSession(ctx context.Context) (*session, time.Time, error) {
-	s, err := cmp.Or(b.reread.Load(), b.cluster).connect(ctx, &b.clock)
+	s, err := cmp.Or(b.reread.Load(), b.cluster).connect(ctx, &b.clock, b.limiter)
 	if err != nil {
 		return nil, time.Time{}, httpclient.NoCredentials(b.opts.address(), err)
 	}

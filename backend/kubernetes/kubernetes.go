@@ -21,6 +21,7 @@ import (
 	"github.com/dlock/dlock/backend/internal/watches"
 	"github.com/dlock/dlock/backend/record"
 	"github.com/dlock/dlock/internal/httpclient"
+	"github.com/dlock/dlock/internal/inflight"
 )
 
 // Options describe where the locks are.
@@ -43,6 +44,7 @@ type Backend struct {
 	version atomic.Pointer[serverVersion] // nil until it is needed
 	calls   pending.Calls
 	watches watches.Limit
+	limiter *inflight.Limiter
 	latest  atomic.Pointer[lease] // the last one that was loaded or stored, which saves SwapPeriod a request
 
 	reloader backend.Reloader[*cluster]
@@ -113,7 +115,7 @@ func New(opts Options) (*Backend, error) {
 		opts.Alert(alert)
 	}
 	opts.Namespace = c.namespace
-	b := &Backend{opts: opts, cluster: c}
+	b := &Backend{opts: opts, cluster: c, limiter: httpclient.NewLimiter(opts.address(), mostRequests)}
 	b.reloader = backend.Reloader[*cluster]{Read: b.readAgain, Address: func(c *cluster) string { return c.server }, Warn: opts.Warn}
 	b.sessions.Fetch, b.sessions.Pending = b.newSession, opts.address()+" does not answer"
 	if c.plugin != nil {

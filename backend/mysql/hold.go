@@ -10,9 +10,9 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/contend"
-	"github.com/dlock/dlock/backend/internal/sqlcommon"
 	"github.com/dlock/dlock/backend/record"
 	"github.com/dlock/dlock/internal/boottime"
+	"github.com/dlock/dlock/internal/inflight"
 )
 
 // granted is what the holds of all modes have in common.
@@ -39,7 +39,7 @@ func (g *granted) namedLocks() []string {
 type hold struct {
 	granted
 	dedicated bool // it keeps its named locks on its own connection
-	renewals  sqlcommon.Renewals
+	renewals  inflight.Renewals
 
 	mu      sync.Mutex
 	s       *session // the dedicated connection; nil while a request uses it, and after its loss
@@ -119,7 +119,7 @@ func (h *hold) Renew(ctx context.Context) (backend.Lease, error) {
 	return h.renewals.Do(ctx, h.b.opts.address(), limiter, h.extend)
 }
 
-// extend is a sqlcommon.Renew.
+// extend is a inflight.Renew.
 func (h *hold) extend(ctx context.Context, openedAfter boottime.Instant) (lease backend.Lease, err error) {
 	err = h.with(ctx, openedAfter, func(ctx context.Context, s *session) error {
 		stop := s.interruptIfBlocked(ctx)

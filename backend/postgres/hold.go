@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/internal/sqlcommon"
 	"github.com/dlock/dlock/internal/boottime"
 	"github.com/dlock/dlock/internal/glance"
+	"github.com/dlock/dlock/internal/inflight"
 )
 
 // holderSessionAge is how long a connection serves renewals and new requests for a lock. The address may lead to a new primary
@@ -70,7 +70,7 @@ func (b Backend) Inspect(ctx context.Context, names ...string) ([]backend.Status
 type hold struct {
 	backend.Hold
 	b        *Backend
-	renewals sqlcommon.Renewals
+	renewals inflight.Renewals
 	ended    func() // the hold needs no connection any longer
 }
 

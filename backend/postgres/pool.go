@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/dlock/dlock/backend/internal/sqlcommon"
 	"github.com/dlock/dlock/internal/boottime"
+	"github.com/dlock/dlock/internal/inflight"
 	"github.com/dlock/dlock/internal/retry"
 )
 
@@ -27,7 +27,7 @@ const (
 
 // pool has the sessions of a Backend. Its limiters bound their number: a request opens one only if none is idle.
 type pool struct {
-	holders, others *sqlcommon.Limiter
+	holders, others *inflight.Limiter
 	toHolder        chan *session // passes a session to a holder that cannot open one
 	inUse           atomic.Int32  // sessions that will be parked again
 	holds           atomic.Int32  // locks that this process renews

@@ -16,6 +16,7 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/internal/httpclient"
+	"github.com/dlock/dlock/internal/inflight"
 	"github.com/dlock/dlock/internal/limited"
 )
 
@@ -34,7 +35,7 @@ type place struct {
 const mostRequests = 64
 
 // findPlace sends no request. The URL takes precedence over the settings of Amazon's tools.
-func (o Options) findPlace() (*place, error) {
+func (o Options) findPlace(limiter *inflight.Limiter) (*place, error) {
 	p, errProfile := readProfile()
 	endpoint, source := o.findEndpoint(p.SharedConfig)
 	switch {
@@ -66,7 +67,7 @@ func (o Options) findPlace() (*place, error) {
 	if at.bundle != nil && encryption.RootCAs == nil {
 		encryption.RootCAs = at.bundle.RootCAs
 	}
-	at.http = httpclient.New(httpclient.Bounded(httpclient.NewTransport(httpclient.Options{TLS: encryption, Idle: listers}), mostRequests))
+	at.http = httpclient.New(httpclient.Bounded(httpclient.NewTransport(httpclient.Options{TLS: encryption, Idle: listers}), limiter))
 	return at, nil
 }
 

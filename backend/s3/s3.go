@@ -19,6 +19,7 @@ import (
 	"github.com/dlock/dlock/backend/internal/pending"
 	"github.com/dlock/dlock/backend/record"
 	"github.com/dlock/dlock/internal/httpclient"
+	"github.com/dlock/dlock/internal/inflight"
 	"github.com/dlock/dlock/internal/retry"
 )
 
@@ -110,6 +111,7 @@ type client struct {
 	region     atomic.Pointer[string] // of the bucket, if the store has named it
 	conditions conditions
 	calls      pending.Calls
+	limiter    *inflight.Limiter
 
 	keys     httpclient.Credentials[aws.Credentials]
 	urlKeys  atomic.Pointer[backend.Login] // as last read
@@ -125,7 +127,9 @@ func New(opts Options) *Backend {
 	if opts.Alert == nil {
 		opts.Alert = opts.Warn
 	}
-	b := &Backend{client: &client{opts: opts, place: sync.OnceValues(opts.findPlace), conditions: conditions{probing: make(chan struct{}, 1)}}}
+	b := &Backend{client: &client{opts: opts, conditions: conditions{probing: make(chan struct{}, 1)}}}
+	b.limiter = httpclient.NewLimiter(opts.address(), mostRequests)
+	b.place = sync.OnceValues(func() (*place, error) { return opts.findPlace(b.limiter) })
 	b.keys.Fetch, b.keys.Pending = b.fetchKeys, "the source of the AWS credentials has not answered yet"
 	b.urlKeys.Store(&opts.Login)
 	b.Engine = record.NewEngine(store{b}, b.Limits)
@@ -154,7 +158,7 @@ func (b Backend) acquire(ctx context.Context, req backend.Request) (backend.Hold
 	early, cancel := retry.WithTimeout(ctx, retry.LockTimeout) // a probe that hangs delays only one attempt
 	defer cancel()
 	go func() { _ = b.checkConditions(early, false) }() // after a failure, Swap repeats it
-	return b.Engine.Acquire(context.WithValue(ctx, acquiringKey{}, true), req)
+	return b.newHold(b.Engine.Acquire(context.WithValue(ctx, acquiringKey{}, true), req))
 }
 
 // Limits returns what the service can do.

@@ -5,11 +5,10 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptrace"
-	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/dlock/dlock/internal/inflight"
 	"github.com/dlock/dlock/internal/retry"
 )
 
@@ -29,13 +28,17 @@ type Pool interface {
 	CloseIdleConnections()
 }
 
-// Bounded limits the connections of a transport, so that many locks in one process do not fill a server. At most n
-// requests run at once, and others wait for them.
+// NewLimiter returns a limiter that lets n requests to the service at address run at once. No request waits for one that is
+// Overdue. That one keeps running, until 2n later ones are overdue too.
+func NewLimiter(address string, n int) *inflight.Limiter {
+	return inflight.NewLimiter(address, inflight.Limits{Running: n, HangsAfter: UsuallyOverdue, Hanging: 2 * n, Overflow: inflight.CancelOldest})
+}
+
+// Bounded limits the connections of a transport, so that many locks in one process do not fill a server.
 //
-// No request waits for one that is Overdue. That one keeps running, until 2n later ones are overdue too. And since its
-// server may have vanished, the next request does not use the connections that were idle meanwhile.
-func Bounded(t *http.Transport, n int) Pool {
-	return &bounded{Transport: t, running: make(chan struct{}, n)}
+// The server of an Overdue request may have vanished, so the next request does not use the connections that were idle meanwhile.
+func Bounded(t *http.Transport, limiter *inflight.Limiter) Pool {
+	return &bounded{Transport: t, limiter: limiter}
 }
 
 type watchKey struct{}
@@ -48,18 +51,8 @@ func isWatch(ctx context.Context) bool { return ctx.Value(watchKey{}) != nil }
 
 type bounded struct {
 	*http.Transport
-	running chan struct{} // has an element for each request that is not overdue
-	stale   atomic.Bool   // the idle connections may lead nowhere
-
-	mu      sync.Mutex
-	overdue []*call // oldest first
-}
-
-// call is one request, until its answer is read.
-type call struct {
-	cancel    context.CancelFunc
-	connected atomic.Bool
-	ended     bool
+	limiter *inflight.Limiter
+	stale   atomic.Bool // the idle connections may lead nowhere
 }
 
 // RoundTrip implements http.RoundTripper.
@@ -67,20 +60,27 @@ func (b *bounded) RoundTrip(req *http.Request) (*http.Response, error) {
 	if isWatch(req.Context()) {
 		return b.send(req)
 	}
-	select {
-	case b.running <- struct{}{}:
-	case <-req.Context().Done():
+	ctx, leave, err := b.limiter.Enter(req.Context(), req.URL.Host)
+	if err != nil {
 		if req.Body != nil {
 			req.Body.Close()
 		}
-		return nil, req.Context().Err()
+		return nil, err
 	}
-	ctx, cancel := context.WithCancel(req.Context())
-	c := &call{cancel: cancel}
+	retry.Sent(ctx, req.URL.Host) // a new turn doesn't know yet how slow this server is
+	var connected atomic.Bool
 	overdue := Overdue(req.URL.Host, UsuallyOverdue)
-	timer := time.AfterFunc(overdue, func() { b.setAside(c) })
-	end := sync.OnceFunc(func() { b.end(c, timer) })
-	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { c.connected.Store(true) }}
+	timer := time.AfterFunc(overdue, func() {
+		if connected.Load() {
+			b.stale.Store(true)
+		}
+		b.limiter.ReportHanging(ctx)
+	})
+	end := func() {
+		timer.Stop()
+		leave()
+	}
+	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }}
 	sent := time.Now()
 	resp, err := b.send(req.WithContext(httptrace.WithClientTrace(ctx, trace)))
 	if err != nil {
@@ -89,6 +89,9 @@ func (b *bounded) RoundTrip(req *http.Request) (*http.Response, error) {
 	}
 	if time.Since(sent) > overdue {
 		b.stale.Store(false) // the network is only slow, and a new connection would take long
+	}
+	if !Passing(resp.StatusCode) {
+		b.limiter.ReportProgress()
 	}
 	resp.Body = &body{resp.Body, end}
 	return resp, nil
@@ -101,36 +104,7 @@ func (b *bounded) send(req *http.Request) (*http.Response, error) {
 	return b.Transport.RoundTrip(req)
 }
 
-// setAside lets another request take the place of an overdue one.
-func (b *bounded) setAside(c *call) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if !c.ended {
-		if c.connected.Load() {
-			b.stale.Store(true)
-		}
-		b.overdue = append(b.overdue, c)
-	}
-	if len(b.overdue) > 2*cap(b.running) {
-		b.overdue[0].cancel()
-		b.overdue = b.overdue[1:]
-	}
-	<-b.running
-}
-
-func (b *bounded) end(c *call, timer *time.Timer) {
-	c.cancel()
-	if timer.Stop() {
-		<-b.running
-		return
-	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	c.ended = true
-	b.overdue = slices.DeleteFunc(b.overdue, func(other *call) bool { return other == c })
-}
-
-// body ends a call when it is closed.
+// body ends a request when it is closed.
 type body struct {
 	io.ReadCloser
 	end func()

@@ -30,7 +30,7 @@ func (n *network) client(bound int) *http.Client {
 		go n.serve(far)
 		return near, nil
 	}
-	return New(Bounded(t, bound))
+	return New(Bounded(t, NewLimiter("server", bound)))
 }
 
 func (n *network) change(edit func()) {
@@ -109,7 +109,7 @@ func TestNoHTTP2(t *testing.T) {
 	defer s.Close()
 	roots := x509.NewCertPool()
 	roots.AddCert(s.Certificate())
-	c := New(Bounded(NewTransport(Options{TLS: &tls.Config{RootCAs: roots}}), 1))
+	c := New(Bounded(NewTransport(Options{TLS: &tls.Config{RootCAs: roots}}), NewLimiter(s.URL, 1)))
 	if _, proto, err := put(t.Context(), c, s.URL); proto != "HTTP/1.1" {
 		t.Errorf("%q, %v", proto, err)
 	}

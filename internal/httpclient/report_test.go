@@ -56,7 +56,7 @@ func slowServer(t *testing.T, certificates []tls.Certificate, delay time.Duratio
 		return near, nil
 	}})
 	t.Cleanup(transport.CloseIdleConnections)
-	return New(Bounded(transport, 1)), "server-" + rand.Text()
+	return New(Bounded(transport, NewLimiter("server", 1))), "server-" + rand.Text()
 }
 
 func TestAnswersRestartTheTimeout(t *testing.T) {

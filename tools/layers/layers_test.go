@@ -33,6 +33,7 @@ var layers = [][]string{
 	{"backend/*"}, // one package for each service
 	{"backend/internal", "backend/record", "backend/queue", "internal/httpclient"},
 	{"runner", "renew", "internal/held", "internal/patience", "internal/cleanup", "backend/contend"},
+	{"internal/inflight"},
 	{"internal/retry"},
 	{"backend"},
 	{"internal"},

@@ -13,6 +13,7 @@ import (
 	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/internal/boottime"
 	"github.com/dlock/dlock/internal/boottime/virtualtime"
+	"github.com/dlock/dlock/internal/inflight"
 	"github.com/dlock/dlock/internal/retry"
 	"github.com/dlock/dlock/renew"
 )
@@ -22,7 +23,7 @@ const ttl = 30 * time.Second
 // database answers each statement after one round trip, except for those that are sent while it's silent.
 type database struct {
 	address string
-	limiter *Limiter
+	limiter *inflight.Limiter
 	trip    time.Duration
 	answer  error
 	silent  atomic.Bool
@@ -49,7 +50,7 @@ func (d *database) statement(ctx context.Context) error {
 // row is a lock whose renewal reads and then writes.
 type row struct {
 	db       *database
-	renewals Renewals
+	renewals inflight.Renewals
 }
 
 func (r *row) Renew(ctx context.Context) (backend.Lease, error) {

@@ -1,7 +1,9 @@
-package sqlcommon
+package inflight
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"sync"
 	"time"
 
@@ -13,8 +15,8 @@ import (
 // answerGap is the silence after which a renewal no longer holds up the next one, unless its server is known to be slow.
 const answerGap = 250 * time.Millisecond
 
-// Renewals coordinates the renewals of one hold. While one is getting answers, later ones share its result. On a slow server,
-// they would otherwise each open a connection, and keep changing the row that the others have just read.
+// Renewals coordinates the renewals of one hold. Package renew repeats a renewal that takes long, and with many locks, these
+// repetitions would make the queue of a Limiter ever longer.
 type Renewals struct {
 	mu     sync.Mutex
 	newest *renewal // nil if it has ended, or if any renewal has succeeded since it began
@@ -34,15 +36,50 @@ type renewal struct {
 // Renew renews a lease on a connection that was opened after openedAfter, which is zero if any connection will do.
 type Renew func(ctx context.Context, openedAfter boottime.Instant) (backend.Lease, error)
 
-// Do calls renew through limiter, which may be nil, unless an earlier renewal succeeds first. It waits for as long as that one
-// is in the limiter's queue, since it could only line up behind it, and then for at most a third of the time that ctx leaves.
-// While an earlier renewal hangs, all older connections may be dead.
+// Do calls renew through limiter, which may be nil, unless an earlier renewal succeeds first. While one is getting answers,
+// later ones share its result. On a slow SQL server, they would otherwise each open a connection, and keep changing the row that
+// the others have just read. While an earlier renewal hangs, all older connections may be dead.
 func (r *Renewals) Do(ctx context.Context, address string, limiter *Limiter, renew Renew) (backend.Lease, error) {
+	return r.shareOrRun(ctx, address, limiter, nil, renew)
+}
+
+// Overlap is like Do, but doesn't wait for a renewal that is already on its way, however slow the server has been. It's for
+// services whose next request may reach another server.
+func (r *Renewals) Overlap(ctx context.Context, limiter *Limiter, renew func(context.Context) (backend.Lease, error)) (backend.Lease, error) {
+	earlier := r.underway()
+	lease, err := r.shareOrRun(ctx, limiter.address, limiter, earlier, func(ctx context.Context, _ boottime.Instant) (backend.Lease, error) {
+		if earlier != nil && isClosed(earlier.ended) && earlier.err == nil {
+			return backend.Lease{}, errNeedless
+		}
+		return renew(ctx)
+	})
+	if errors.Is(err, errNeedless) {
+		return earlier.lease, nil
+	}
+	return lease, err
+}
+
+// errNeedless means that an earlier renewal succeeded while this one was in the queue. It's retryable, so that the Limiter
+// doesn't take it for an answer of the server.
+var errNeedless = fmt.Errorf("%w: the renewal was not sent", backend.ErrUnavailable)
+
+// underway returns the newest renewal if it has left the queue, or else nil.
+func (r *Renewals) underway() *renewal {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.newest == nil || !isClosed(r.newest.started) {
+		return nil
+	}
+	return r.newest
+}
+
+// shareOrRun waits for an earlier renewal for as long as that one is in the limiter's queue, since it could only line up behind
+// it, and then for at most a third of the time that ctx leaves. It doesn't wait for hanging, which may be nil.
+func (r *Renewals) shareOrRun(ctx context.Context, address string, limiter *Limiter, hanging *renewal, renew Renew) (backend.Lease, error) {
 	own := &renewal{started: make(chan struct{}), silent: make(chan struct{}), ended: make(chan struct{})}
 	own.deadline, _ = ctx.Deadline()
 	var impatient <-chan time.Time
-	var hanging *renewal
-	for earlier := r.begin(own, nil); earlier != nil; earlier = r.begin(own, hanging) {
+	for earlier := r.begin(own, hanging); earlier != nil; earlier = r.begin(own, hanging) {
 		select {
 		case <-earlier.started:
 		case <-earlier.ended:
@@ -89,11 +126,15 @@ func (own *renewal) run(ctx context.Context, openedAfter boottime.Instant, renew
 // mayOutwait reports whether earlier is still queued with the deadline of an older lease. If it gave up there, own would have to
 // start at the back, so it needs a place of its own. The deadlines for one lease differ only slightly.
 func (own *renewal) mayOutwait(earlier *renewal) bool {
+	return !isClosed(earlier.started) && !earlier.deadline.IsZero() && own.deadline.Sub(earlier.deadline) > answerGap
+}
+
+func isClosed(c <-chan struct{}) bool {
 	select {
-	case <-earlier.started:
-		return false
+	case <-c:
+		return true
 	default:
-		return !earlier.deadline.IsZero() && own.deadline.Sub(earlier.deadline) > answerGap
+		return false
 	}
 }
 

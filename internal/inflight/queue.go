@@ -1,4 +1,4 @@
-package sqlcommon
+package inflight
 
 import (
 	"context"
@@ -14,21 +14,20 @@ const movePause = 100 * time.Millisecond
 // queue has the requests that wait for a Limiter. As long as it moves, their wait doesn't count as silence. Otherwise those at
 // the back would time out, join it again, and never reach the front.
 type queue struct {
-	address string
-
 	mu      sync.Mutex
 	waiting map[*queued]struct{}
 	moved   time.Time // when that was last reported
 }
 
 type queued struct {
-	ctx  context.Context
-	wait retry.Request // since the last report
+	ctx    context.Context
+	server string
+	wait   retry.Request // since the last report
 }
 
 // join adds the request of ctx.
-func (q *queue) join(ctx context.Context) (leave func()) {
-	r := &queued{ctx, retry.Sent(ctx, q.address)}
+func (q *queue) join(ctx context.Context, server string) (leave func()) {
+	r := &queued{ctx, server, retry.Sent(ctx, server)}
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.waiting == nil {
@@ -52,6 +51,6 @@ func (q *queue) reportMove() {
 	q.moved = time.Now()
 	for r := range q.waiting {
 		r.wait.Progressed()
-		r.wait = retry.Sent(r.ctx, q.address)
+		r.wait = retry.Sent(r.ctx, r.server)
 	}
 }

@@ -1,0 +1,35 @@
+package s3
+
+import (
+	"context"
+	"time"
+
+	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/inflight"
+)
+
+// hold is a hold of the engine whose renewals don't pile up in the queue of the limiter.
+type hold struct {
+	backend.Hold
+	backend.Detacher
+	limiter  *inflight.Limiter
+	renewals inflight.Renewals
+}
+
+// newHold wraps a result of the engine.
+func (c *client) newHold(h backend.Hold, err error) (backend.Hold, error) {
+	if err != nil {
+		return nil, err
+	}
+	return &hold{Hold: h, Detacher: h.(backend.Detacher), limiter: c.limiter}, nil
+}
+
+// Attach returns the lock that dlock acquire took with this token.
+func (b Backend) Attach(ctx context.Context, name, token string, ttl time.Duration) (backend.Hold, error) {
+	return b.newHold(b.Engine.Attach(ctx, name, token, ttl))
+}
+
+// Renew extends the lease.
+func (h *hold) Renew(ctx context.Context) (backend.Lease, error) {
+	return h.renewals.Overlap(ctx, h.limiter, h.Hold.Renew)
+}
