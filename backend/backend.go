@@ -176,7 +176,9 @@ type Limits struct {
 	MaxLease           time.Duration // a longer TTL gives a dlock run or a step no longer lease; 0: no such limit
 	LeaseShare         float64       // the part of the TTL that a renewal proves; 0: all of it
 	EndsWithConnection bool          // the lock is lost with its connection
-	MaxLocks           int           // most locks that one run may hold; 0: the service has no limit of its own
+
+	// Deprecated: No service has such a limit, and dlock ignores this field.
+	MaxLocks int
 }
 
 // Check returns an error for a request that the service cannot serve: ErrInvalid for a bad name,

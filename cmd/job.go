@@ -33,7 +33,8 @@ type jobOptions struct {
 // jobVariables are the flags of jobOptions that have a variable.
 var jobVariables = []string{"ttl", "grace", "kill-mode", "stop-signal"}
 
-// job is the way through a run, both for the command of dlock run and for the script of dlock acquire --pid.
+// job takes the locks, supervises a process and releases them again. That process is either the command of dlock run or the
+// script that called dlock acquire --pid.
 type job struct {
 	*app
 	opts    *jobOptions

@@ -86,16 +86,13 @@ func (o *jobOptions) checkPoolWorks(limits backend.Limits) error {
 
 // checkLocks refuses the further locks of a run if the service cannot hold them.
 func (o *runOptions) checkLocks(limits backend.Limits) error {
-	n, most := 1+len(o.also)+len(o.alsoShared)+min(len(o.pool), 1), mostLocks
-	if limits.MaxLocks > 0 {
-		most = min(most, limits.MaxLocks)
-	}
+	n := 1 + len(o.also) + len(o.alsoShared) + min(len(o.pool), 1)
 	switch {
 	case len(o.alsoShared) > 0 && !slices.Contains(limits.Modes, backend.Shared):
 		return usageError("--also-shared does not work with the lock service %s://; use --also", limits.Kind)
-	case n > most:
+	case n > mostLocks:
 		return &exitError{
-			code: exitUsage, lock: o.name, msg: fmt.Sprintf("a run may take at most %d locks on this lock service, not %d", most, n),
+			code: exitUsage, lock: o.name, msg: fmt.Sprintf("a run may take at most %d locks on this lock service, not %d", mostLocks, n),
 			hint: "take one lock for all of them, and let the smaller jobs add --also-shared with its name",
 		}
 	}

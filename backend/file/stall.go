@@ -3,6 +3,7 @@ package file
 import (
 	"context"
 	"math"
+	"os"
 	"slices"
 	"time"
 
@@ -14,17 +15,27 @@ import (
 	"github.com/dlock/dlock/internal/backoff"
 )
 
-// A first waiter that is suspended keeps the queue file locked. It counts as suspended if it leaves the lock unused
-// while another request watches for stallWatch, and if the record is older than stallAge. The queue file is then
-// removed, so the others form a new queue. A wrong guess changes only the order, since the queue grants nothing.
+// The first waiter holds a lock on the queue file, so if it's suspended, everyone behind it is stuck. Another request
+// concludes that it has stalled if the lock stays available for stallWatch, and the record is older than stallAge. That
+// request then removes the queue file, and the waiters form a new queue. A wrong guess only changes their order, because
+// the queue grants nothing.
 const (
 	stallWatch = longestNap + 250*time.Millisecond
 	stallAge   = 2 * time.Second
 )
 
-// passStalled removes the queue file if the first waiter does not take the lock although it could, and reports whether
-// it did. It returns as soon as it sees the lock in use.
-func (a *acquisition) passStalled(ctx context.Context) (passed bool) {
+// stallVerdict is the result of one look at the first waiter.
+type stallVerdict int
+
+const (
+	queueStays   stallVerdict = iota // the waiter has a reason to wait, or we can't do anything about it
+	keepWatching                     // it could take the lock, but may only be slow
+	queueRemoved                     // it has stalled, and this request or another has removed the queue file
+)
+
+// passStalled removes the queue file if the first waiter doesn't take the lock although it could, and reports whether
+// that file is gone. It returns as soon as it sees the lock in use.
+func (a *acquisition) passStalled(ctx context.Context) bool {
 	queue, err := a.state.openFile(queueName, unix.O_RDONLY)
 	if err != nil {
 		return false
@@ -33,7 +44,7 @@ func (a *acquisition) passStalled(ctx context.Context) (passed bool) {
 	var first *stored
 	pauses := backoff.New(time.Millisecond, 50*time.Millisecond)
 	for {
-		unused := false
+		verdict := queueStays
 		_ = a.withMutex(ctx, unix.LOCK_EX, func(s *stored) error {
 			if first == nil {
 				first = s
@@ -41,18 +52,35 @@ func (a *acquisition) passStalled(ctx context.Context) (passed bool) {
 			if !a.req.NoWait {
 				a.memory.see(a.lock, s)
 			}
-			passed = !stillNamed(a.state, queueName, queue) // another request was quicker
-			unused = !passed && s.Written == first.Written && a.unused(s)
-			if unused && s.now.Sub(first.now) >= stallWatch && (s.now.Sub(s.Written) >= stallAge || s.fromLater()) {
-				unused = false
-				passed = !a.wantsOtherMode(s, math.MaxInt) && a.state.remove(queueName) == nil
-			}
+			verdict = a.removeIfStalled(queue, first, s)
 			return nil
 		})
-		if !unused || contend.Sleep(ctx, pauses.Next()) != nil {
-			return passed
+		if verdict != keepWatching || contend.Sleep(ctx, pauses.Next()) != nil {
+			return verdict == queueRemoved
 		}
 	}
+}
+
+// removeIfStalled compares the latest state of the lock with the first one that passStalled saw. The caller has the mutex.
+func (a *acquisition) removeIfStalled(queue *os.File, first, latest *stored) stallVerdict {
+	if !stillNamed(a.state, queueName, queue) {
+		return queueRemoved
+	}
+	if latest.Written != first.Written || !a.unused(latest) {
+		return queueStays
+	}
+	watchedEnough := latest.now.Sub(first.now) >= stallWatch
+	recordIsOld := latest.now.Sub(latest.Written) >= stallAge || latest.fromLater()
+	if !watchedEnough || !recordIsOld {
+		return keepWatching
+	}
+	if a.wantsOtherMode(latest, math.MaxInt) { // unused has only examined some of the waiters
+		return queueStays
+	}
+	if err := a.state.remove(queueName); err != nil {
+		return queueStays
+	}
+	return queueRemoved
 }
 
 // unused reports whether the first waiter could take the lock, whichever waiter that is. In a long queue, it may
@@ -104,5 +132,5 @@ func hasRoom(holders []record.Holder) bool {
 // isBrief reports whether the request ends too soon to watch the first waiter from within the queue.
 func isBrief(ctx context.Context, req backend.Request) bool {
 	deadline, limited := ctx.Deadline()
-	return req.NoWait || limited && time.Until(deadline) < time.Second
+	return req.NoWait || (limited && time.Until(deadline) < time.Second)
 }

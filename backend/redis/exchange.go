@@ -22,7 +22,9 @@ type exchange struct {
 	request   retry.Request
 	connected atomic.Bool
 
-	waiting retry.Request // until then; guarded by exchanges.mu
+	// waiting stands for the wait for a connection, during which the answers to other requests count as progress. It's guarded
+	// by exchanges.mu.
+	waiting retry.Request
 }
 
 type exchangeKey struct{}

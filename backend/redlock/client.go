@@ -115,8 +115,7 @@ func (c client) renew(ctx context.Context, s *server) (time.Duration, error) {
 	if err == nil || errors.Is(err, backend.ErrLost) {
 		err = cmp.Or(s.RefuseReplica(ctx), err)
 	}
-	left := backend.Millis(reply.Number(1))
-	return left, err
+	return decodeRenewal(reply).left, err
 }
 
 // release releases what this attempt and earlier ones took. For ending, see remember_end in lua/lock.lua.

@@ -53,25 +53,25 @@ func (s *server) refusal(key string, reply redis.Reply) error {
 		msg := fmt.Sprintf("%s: %s or a key beside it %s", s.Address(), key, why)
 		return &backend.ServiceError{Msg: msg, Kind: backend.ErrUnavailable, Final: true, Unchanged: true}
 	}
-	switch status := reply.Text(0); status {
+	switch o := decodeOutcome(reply); o.status {
 	case "done":
 		return nil
 	case "busy":
 		return errBusy
 	case "lost":
-		return rediscommon.Loss(reply.Text(1)).On(s.Address())
+		return o.loss.On(s.Address())
 	case "revoked":
-		return backend.RevokedBy(reply.Text(1))
+		return backend.RevokedBy(o.revoker)
 	case "twice":
-		return &sameServerError{int(reply.Number(1))}
+		return &sameServerError{o.otherServer}
 	case "newer":
-		return backend.NewerFormat("the lock on "+s.Address(), int(reply.Number(1)), rediscommon.Format)
+		return backend.NewerFormat("the lock on "+s.Address(), o.format, rediscommon.Format)
 	case "large":
 		return unreadable("is " + limited.TooLarge(limited.Record).Error())
 	case "unreadable":
 		return unreadable("holds something other than a lock")
 	default:
-		return &backend.ServiceError{Msg: fmt.Sprintf("%s refused a request as %q", s.Address(), status), Kind: backend.ErrUnavailable}
+		return &backend.ServiceError{Msg: fmt.Sprintf("%s refused a request as %q", s.Address(), o.status), Kind: backend.ErrUnavailable}
 	}
 }
 

@@ -6,9 +6,43 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/backend/internal/rediscommon"
 	"github.com/dlock/dlock/backend/record"
 	"github.com/dlock/dlock/backend/redis"
 )
+
+// outcome is the beginning of every reply. The status decides which of the other fields is set.
+type outcome struct {
+	status      string
+	loss        rediscommon.Loss
+	revoker     string
+	otherServer int // the index under which this server has already received the request
+	format      int // of a lock that a later release has written
+}
+
+func decodeOutcome(r redis.Reply) outcome {
+	o := outcome{status: r.Text(0)}
+	switch o.status {
+	case "lost":
+		o.loss = rediscommon.Loss(r.Text(1))
+	case "revoked":
+		o.revoker = r.Text(1)
+	case "twice":
+		o.otherServer = int(r.Number(1))
+	case "newer":
+		o.format = int(r.Number(1))
+	}
+	return o
+}
+
+// renewalView is the result of the operation renew in lua/lock.lua.
+type renewalView struct {
+	left time.Duration // of the lease
+}
+
+func decodeRenewal(r redis.Reply) renewalView {
+	return renewalView{left: backend.Millis(r.Number(1))}
+}
 
 // lockView is the result of the function inspect in lua/lock.lua.
 type lockView struct {

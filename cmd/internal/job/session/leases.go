@@ -23,7 +23,8 @@ func (s *session) deadline() (kill, end boottime.Instant) {
 	return kill, end
 }
 
-// followLeases passes each new deadline to the runner and its guard. They know the deadline told.
+// followLeases passes each new deadline to the runner and its guard. told is the time for SIGKILL that they were
+// given at the start.
 func (s *session) followLeases(told boottime.Instant) {
 	var mu sync.Mutex
 	update := func() {
