@@ -10,6 +10,42 @@ import (
 	"github.com/dlock/dlock/internal/boottime/virtualtime"
 )
 
+// delayedWrite is a store whose first write stays unanswered, and only arrives with deliver.
+type delayedWrite struct {
+	backend.PeriodStore
+	giveUp  func()
+	deliver func() (bool, error)
+}
+
+func (d *delayedWrite) SwapPeriod(ctx context.Context, name string, old backend.PeriodRecord, text []byte, keep time.Duration) (bool, error) {
+	swap := func() (bool, error) {
+		return d.PeriodStore.SwapPeriod(context.WithoutCancel(ctx), name, old, text, keep)
+	}
+	if d.deliver != nil {
+		return swap()
+	}
+	d.deliver = swap
+	d.giveUp()
+	return false, backend.ErrNoAnswer
+}
+
+func TestDelayedBeginCannotCreateTheRecord(t *testing.T) {
+	for what, finish := range map[string]func(*Step, context.Context) error{"Withdraw": (*Step).Withdraw, "End": (*Step).End} {
+		ctx, cancel := context.WithCancel(t.Context())
+		store := &delayedWrite{PeriodStore: new(memorytest.Server).Open("").(backend.PeriodStore), giveUp: cancel}
+		step := Steps{place: place{store: store, name: "j"}}.New(1, time.Second)
+		if step.Begin(ctx, nil) == nil {
+			t.Fatal("the step began without an answer")
+		}
+		if err := finish(step, t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if landed, err := store.deliver(); landed || err != nil {
+			t.Errorf("after %s: landed: %v, error: %v", what, landed, err)
+		}
+	}
+}
+
 func TestWithdrawBlocksADelayedBeginAfterSilence(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		server := new(memorytest.Server)

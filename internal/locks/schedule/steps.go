@@ -146,11 +146,9 @@ func (s Steps) makeRoom(ctx context.Context, rec *record) {
 }
 
 // update stores an edit. It saves a read if it can begin with the record seen. Conflicts don't use up the budget.
+// It writes even if the record is missing or stays the same, because that makes a delayed earlier write fail.
 func (s Steps) update(ctx context.Context, seen *backend.PeriodRecord, budget time.Duration, edit func(*record) error) error {
-	c := func(rec *record, _ time.Time) (bool, error) {
-		err := edit(rec)
-		return rec.Version != 0 || len(rec.Steps) > 0, err
-	}
+	c := func(rec *record, _ time.Time) (bool, error) { return true, edit(rec) }
 	return afterConflicts(ctx, func() error {
 		ctx, cancel := retry.WithBudget(ctx, budget)
 		defer cancel()
