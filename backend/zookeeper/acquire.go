@@ -70,7 +70,7 @@ func (a *acquisition) Withdraw(ctx context.Context) {
 	var err error
 	if a.waiter.timeout > 0 { // otherwise no server has ever answered
 		go a.waiter.s.skipPause(ctx) // after a lost connection, the pause may outlast ctx
-		err = contend.Undo(ctx, func(ctx context.Context) error { return a.b.asLoss(a.waiter.leave(ctx)) })
+		err = contend.Undo(ctx, func(ctx context.Context) error { return a.b.asLoss(a.waiter.withdraw(ctx)) })
 	}
 	a.waiter.leaveAfter(err, a.waiter.use, a.req.Token)
 }

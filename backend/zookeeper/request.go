@@ -157,14 +157,15 @@ func (s *session) notePending() (returned func()) {
 	}
 }
 
-// awaitRequests waits until all earlier requests have an answer or have failed, or until the session has ended.
-func (s *session) awaitRequests() {
+// awaitRequests waits until all earlier requests have an answer or have failed, or until the session or ctx has ended.
+func (s *session) awaitRequests(ctx context.Context) {
 	s.mu.Lock()
 	pending := maps.Clone(s.pending)
 	s.mu.Unlock()
 	for done := range pending {
 		select {
 		case <-done:
+		case <-ctx.Done():
 		case <-s.life.Done():
 		}
 	}

@@ -142,7 +142,7 @@ func (l lock) removeLeftovers(token string) {
 }
 
 func (l lock) removeOwn(ctx context.Context, token string) error {
-	l.s.awaitRequests() // one that was given up may still create nodes
+	l.s.awaitRequests(ctx) // one that was given up may still create nodes
 	if err := l.catchUp(ctx); err != nil {
 		return err
 	}

@@ -232,6 +232,16 @@ func (w *waiter) mixedRecipes() error {
 		backend.ErrInvalid, w.dir)
 }
 
+// withdraw is leave for a request that has given up. Each request is sent by its own goroutine, so leave may overtake
+// a canceled join, whose run would then count as crashed.
+func (w *waiter) withdraw(ctx context.Context) error {
+	if err := w.leave(ctx); err != nil || !w.use.unanswered {
+		return err
+	}
+	w.s.awaitRequests(ctx) // won't take long, since the server has just answered
+	return w.leave(ctx)
+}
+
 // leave deletes our entries, and the node of a run that has not begun.
 func (w *waiter) leave(ctx context.Context) error {
 	now, err := w.list(ctx)
