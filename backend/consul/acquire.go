@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/hashicorp/consul/api"
 
@@ -15,6 +16,7 @@ import (
 	"github.com/dlock/dlock/backend/internal/watches"
 	"github.com/dlock/dlock/backend/queue"
 	"github.com/dlock/dlock/backend/record"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 // acquisition is one request for a lock. It implements contend.Driver.
@@ -25,12 +27,18 @@ type acquisition struct {
 	keys  keys
 	since record.Time
 
+	deadline time.Time // of the wait, or zero
+	race     race      // of the last Try
+
 	session   *session  // nil before the first try, and after it has ended
 	obstacle  *obstacle // what Wait waits for; nil unless a try with this session found the lock busy
 	maybeHeld bool      // a request has taken the lock, or may have done so
 
+	groupSessions []string // created for takes that were not answered
+
 	triedMark bool        // startAndMark has been called
-	mark      *api.KVPair // the waiting key as this request last created it, or nil
+	mark      *api.KVPair // the waiting key as this request created it, or nil
+	overtaken bool        // another request has come between the mark and the take, and read has not reacted yet
 
 	memory  queued.Ahead
 	before  []*entry // those that memory knows, in the order of the queue
@@ -41,8 +49,13 @@ type acquisition struct {
 func (b *Backend) Acquire(ctx context.Context, req backend.Request) (backend.Hold, error) {
 	k, _ := b.keys(req.Name) // Contend checks the name
 	a := &acquisition{b: b, req: req, keys: k, since: b.clock.Now()}
+	a.deadline, _ = ctx.Deadline()
 	defer b.watches.Leave(&a.place)
-	return b.calls.Contend(ctx, req, b.Limits(), a)
+	h, err := b.calls.Contend(ctx, req, b.Limits(), a)
+	if errors.Is(err, backend.ErrNoAnswer) && ctx.Err() != nil && a.race.hasLost() {
+		return nil, context.Cause(ctx) // Consul was answering, but others were faster until the wait ended
+	}
+	return h, err
 }
 
 // errChanged means that the lock has changed since it was read.
@@ -50,6 +63,8 @@ var errChanged = errors.New("the lock has changed")
 
 // Try asks for the lock. It asks again if the session has ended, or if the lock has changed.
 func (a *acquisition) Try(ctx context.Context) (backend.Hold, error) {
+	a.race = race{b: a.b}
+	defer a.race.end(ctx)
 	for {
 		h, err := a.try(ctx)
 		switch {
@@ -120,24 +135,29 @@ func (a *acquisition) start(ctx context.Context) (err error) {
 // id returns the ID of this request's entry.
 func (a *acquisition) id() string { return entryID(a.req.Token, a.session.id) }
 
-// read reads the lock. If an earlier try found it busy, this request also joins the queue.
-func (a *acquisition) read(ctx context.Context) (*view, error) {
-	if a.obstacle != nil && !a.obstacle.joined {
-		v, err := a.join(ctx)
-		if v != nil || err != nil {
-			return v, err
-		}
+// read reads the lock. If an earlier try found it busy, this request also joins the queue. After a lost race, it
+// joins if the lock is free, so that it can't be overtaken again.
+func (a *acquisition) read(ctx context.Context) (v *view, err error) {
+	switch {
+	case a.obstacle != nil && !a.obstacle.joined:
+		v, err = a.join(ctx)
+	case a.overtaken:
+		a.overtaken = false
+		v, err = a.join(ctx, checkMissing(a.keys.lock()))
+	}
+	if v != nil || err != nil {
+		return v, err
 	}
 	return a.b.readUnchecked(ctx, a.keys, "") // Consul refuses the next step if the lock is hidden
 }
 
-// join adds this request to the end of the queue and reads the lock. It returns nil if the request
+// join adds this request to the end of the queue and reads the lock. It returns nil if a check fails, or if the request
 // is in the queue already, since the answer to an earlier join was lost.
-func (a *acquisition) join(ctx context.Context) (*view, error) {
+func (a *acquisition) join(ctx context.Context, checks ...*api.KVTxnOp) (*view, error) {
 	id := a.id()
-	r, err := a.b.txn(ctx, checkMissing(a.keys.entry(id)), lock(a.keys.entry(id), a.session.id, a.info()),
+	r, err := a.b.txn(ctx, append(checks, checkMissing(a.keys.entry(id)), lock(a.keys.entry(id), a.session.id, a.info()),
 		put(a.keys.waiting(), id), // a new value each time, see keepOrder
-		readTree(a.keys.queueDir), readTree(a.keys.lockDir))
+		readTree(a.keys.queueDir), readTree(a.keys.lockDir))...)
 	if err != nil || !r.ok {
 		return nil, err
 	}
@@ -163,8 +183,22 @@ func (a *acquisition) takeTurn(ctx context.Context, v *view) (*hold, error) {
 		return nil, a.memory.Busy()
 	}
 	if own == nil && v.lock == nil && v.waiting == nil { // nothing would reveal another holder, see lockdelay.go
-		mark, err := a.markFree(ctx)
-		a.mark = mark
+		a.loseRace(ctx, v)
+		return nil, errChanged
+	}
+	if a.req.Mode.Kind != backend.Exclusive && a.race.yield(ctx, v, a.yieldLimit()) {
+		return nil, errChanged
+	}
+	return a.takeAdmitted(ctx, v, own)
+}
+
+// takeAdmitted takes the lock for a request that the queue admits. The entry own is nil for a newcomer.
+func (a *acquisition) takeAdmitted(ctx context.Context, v *view, own *entry) (*hold, error) {
+	if ops := v.dropCrashedSlots(a.session, a.req.Mode); ops != nil {
+		r, err := a.b.txn(ctx, ops...)
+		if err == nil && r.delayed {
+			err = a.busy(ctx, v, 0, obstacle{})
+		}
 		return nil, cmp.Or(err, errChanged)
 	}
 	in := a.holderInfo()
@@ -178,13 +212,28 @@ func (a *acquisition) takeTurn(ctx context.Context, v *view) (*hold, error) {
 	switch r, err := a.take(ctx, c, in); {
 	case err != nil:
 		return nil, err
-	case r.delayed:
-		return nil, a.busy(ctx, v, 0, obstacle{})
-	case !r.ok:
-		return nil, errChanged
-	default:
+	case r.ok:
 		return a.taken(ctx, v, in, r)
+	case r.delayed, a.race.hasLostFor(maxRace):
+		return nil, a.busy(ctx, v, 0, obstacle{})
 	}
+	a.loseRace(ctx, v)
+	return nil, errChanged
+}
+
+// loseRace notes that another request has changed the lock, which this one expected to be as in v.
+func (a *acquisition) loseRace(ctx context.Context, v *view) {
+	a.race.lose(ctx, v)
+	a.overtaken = v.lock == nil && a.created == 0
+}
+
+// yieldLimit returns how long this request may pause for another one. Most of a short wait must be left afterward.
+func (a *acquisition) yieldLimit() time.Duration {
+	if a.deadline.IsZero() {
+		return maxYield
+	}
+	reserve := max(contend.Overtime(a.req), retry.LockTimeout) // the deadline may include this much for an outage
+	return min(maxYield, (time.Until(a.deadline)-reserve)/4)
 }
 
 // busy returns the error for a lock that others hold, and remembers what Wait must wait for.
@@ -201,30 +250,4 @@ func (a *acquisition) busy(ctx context.Context, v *view, ahead int, o obstacle) 
 	a.obstacle = &o
 	a.remember(v, holders)
 	return &backend.BusyError{Holders: holders, Ahead: ahead}
-}
-
-// Withdraw leaves the queue. It also releases the lock if a request has taken it, since the end of
-// the session would leave a lock-delay.
-func (a *acquisition) Withdraw(ctx context.Context) {
-	if a.maybeHeld {
-		_ = contend.Undo(ctx, a.releaseIfHeld)
-	}
-	if a.session == nil {
-		return
-	}
-	err := contend.Undo(ctx, func(ctx context.Context) error { return a.b.tryDestroySession(ctx, a.session.id) })
-	if err == nil {
-		a.unmark(ctx)
-	}
-}
-
-func (a *acquisition) releaseIfHeld(ctx context.Context) error {
-	v, err := a.b.read(ctx, a.keys, "")
-	if err != nil {
-		return err
-	}
-	if e := v.holder(a.req.Token); e != nil {
-		return a.b.newHold(v, e).release(ctx, nil)
-	}
-	return nil
 }

@@ -59,15 +59,17 @@ var _ backend.Detacher = (*hold)(nil)
 func (h *hold) Detach(ctx context.Context, left time.Duration, ran *backend.Result) error {
 	h.unwatch()
 	return contend.Release(ctx, func(ctx context.Context) error {
+		race := &race{b: h.b}
+		defer race.end(ctx)
 		for {
-			if err := h.detach(ctx, left, ran); !errors.Is(err, errChanged) {
+			if err := h.detach(ctx, race, left, ran); !errors.Is(err, errChanged) {
 				return err
 			}
 		}
 	})
 }
 
-func (h *hold) detach(ctx context.Context, left time.Duration, ran *backend.Result) error {
+func (h *hold) detach(ctx context.Context, race *race, left time.Duration, ran *backend.Result) error {
 	v, err := h.b.read(ctx, h.keys, "")
 	if err != nil {
 		return err
@@ -91,8 +93,5 @@ func (h *hold) detach(ctx context.Context, left time.Duration, ran *backend.Resu
 		return err
 	}
 	c.ops = append(c.ops, h.remember(queued.EndedID(h.id), ran)...)
-	if r, err := h.b.apply(ctx, c); err != nil || r.ok {
-		return err
-	}
-	return errChanged
+	return race.apply(ctx, v, c)
 }

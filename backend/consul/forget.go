@@ -27,7 +27,7 @@ func (b *Backend) Forget(ctx context.Context, name string) error {
 			return fmt.Errorf("%w: the lock %s is in use", backend.ErrInvalid, name)
 		}
 		ops := removeRuns(k, v.runs)
-		for _, p := range []*api.KVPair{v.waiting, v.period} {
+		for _, p := range []*api.KVPair{v.waiting, v.yield, v.period} {
 			if p != nil {
 				ops = append(ops, checkUnchanged(p), remove(p.Key))
 			}

@@ -120,6 +120,8 @@ func (h *hold) release(ctx context.Context, ran *backend.Result) error {
 			return err
 		}
 	}
+	race := race{b: h.b}
+	defer race.end(ctx)
 	for {
 		v, err := h.b.read(ctx, h.keys, "")
 		if err != nil {
@@ -137,7 +139,7 @@ func (h *hold) release(ctx context.Context, ran *backend.Result) error {
 			return err
 		}
 		c.ops = append(c.ops, h.remember(h.id, ran)...)
-		if r, err := h.b.apply(ctx, c); err != nil || r.ok {
+		if err := race.apply(ctx, v, c); !errors.Is(err, errChanged) {
 			return err
 		}
 	}

@@ -8,11 +8,13 @@ import (
 )
 
 const (
-	lockKey     = ".lock"  // the name that api.Lock and api.Semaphore use
-	queueSuffix = ".dlock" // of the directory with the queues, which is beside that of the locks
-	runDir      = "run/"   // in the queue of a lock: its last runs
-	waitingKey  = "waiting"
-	periodKey   = "period"
+	lockKey      = ".lock"  // the name that api.Lock and api.Semaphore use
+	queueSuffix  = ".dlock" // of the directory with the queues, which is beside that of the locks
+	runDir       = "run/"   // in the queue of a lock: its last runs
+	withdrawnDir = "withdrawn/"
+	yieldKey     = "yield"
+	waitingKey   = "waiting"
+	periodKey    = "period"
 )
 
 // keys are the keys of one lock. Both directories end with a slash. The queue has its own, since a
@@ -44,6 +46,12 @@ func (k keys) run(id string) string { return k.queueDir + runDir + id }
 // waiting returns the key that exists while the queue may have waiters. It lets a newcomer take a
 // free lock without reading the queue; see markFree.
 func (k keys) waiting() string { return k.queueDir + waitingKey }
+
+// withdrawn returns the key that makes the takes of a request fail once it has given up. It ends with the request's session.
+func (k keys) withdrawn(id string) string { return k.queueDir + withdrawnDir + id }
+
+// yield returns the key that asks new starts to pause; see race.go.
+func (k keys) yield() string { return k.queueDir + yieldKey }
 
 // keys returns the keys of a lock, or ErrInvalid for a bad name.
 func (b *Backend) keys(name string) (keys, error) {

@@ -17,6 +17,7 @@ import (
 //
 //   - A waiter relies on its entry, which keeps later requests out.
 //   - A newcomer relies on the index of the waiting key, which any other request changes or deletes on its way to the lock.
+//     If that happens, the newcomer becomes a waiter, since a distant host could lose the same race again and again.
 
 // markFree creates the waiting key of a free lock, and returns it. It returns nil if that key or the lock's key exists.
 func (a *acquisition) markFree(ctx context.Context) (*api.KVPair, error) {
@@ -38,7 +39,7 @@ func (a *acquisition) startAndMark(ctx context.Context) (*api.KVPair, error) {
 	}
 	marks := make(chan *api.KVPair, 1)
 	go func() {
-		mark, _ := a.markFree(markCtx) // takeTurn tries again, and reports the error
+		mark, _ := a.markFree(markCtx) // without a mark, the request joins the queue
 		marks <- mark
 	}()
 	err := a.start(ctx)
@@ -53,15 +54,19 @@ func (a *acquisition) startAndMark(ctx context.Context) (*api.KVPair, error) {
 	return a.mark, nil
 }
 
-// unmark deletes the waiting key if this request created it and nobody has come since. It tries only once, because
-// the next holder removes the key anyway.
+// unmark deletes the waiting key if this request created it and nobody has come since.
 func (a *acquisition) unmark(ctx context.Context) {
-	if a.mark == nil || a.created != 0 { // joining the queue overwrites the mark
-		return
+	if a.mark != nil && a.created == 0 { // joining the queue overwrites the mark
+		a.b.removeUnchanged(ctx, a.mark)
 	}
+}
+
+// removeUnchanged deletes the waiting key or the yield key, unless it has changed. It tries only once, because a later
+// start removes the key anyway.
+func (b *Backend) removeUnchanged(ctx context.Context, mark *api.KVPair) {
 	ctx, cancel := retry.WithTimeout(ctx, retry.ShortTimeout)
 	defer cancel()
-	_, _ = a.b.txn(ctx, removeMark(a.mark)...)
+	_, _ = b.txn(ctx, removeMark(mark)...)
 }
 
 // stillFree returns the operations with which this request may lock the missing key without reading the lock, or nil.

@@ -122,17 +122,20 @@ func TestNoTakeSlipsPastTheLockDelay(t *testing.T) {
 				w := newWindow(t, m.held)
 				backendtest.MustBeBusy(t, newGateway(t, server, w.answered), backendtest.Request(w.name, m.next))
 			})
-			t.Run("the holder overtakes a start whose first transaction failed", func(t *testing.T) {
-				w := newWindow(t, m.held)
+			t.Run("no holder overtakes a start whose first transaction failed", func(t *testing.T) {
+				name := uuid.NewString()
 				var failed atomic.Bool
-				far := newGateway(t, server, func(out http.ResponseWriter, r *http.Request, ops api.TxnOps) bool {
+				far := newGateway(t, server, func(out http.ResponseWriter, _ *http.Request, ops api.TxnOps) bool {
 					if len(ops) > 0 && !failed.Swap(true) {
 						out.WriteHeader(http.StatusTooManyRequests)
 						return true
 					}
-					return w.answered(out, r, ops)
+					if writesLock(ops) {
+						backendtest.MustBeBusy(t, near, backendtest.Request(name, m.held))
+					}
+					return false
 				})
-				backendtest.MustBeBusy(t, far, backendtest.Request(w.name, m.next))
+				backendtest.MustAcquire(t, far, backendtest.Request(name, m.next))
 			})
 		})
 	}

@@ -36,6 +36,8 @@ func (in info) askedTTL() time.Duration {
 
 // renewDetached makes the lease of a detached lock last for h.ttl, and never shortens it.
 func (h *hold) renewDetached(ctx context.Context) (backend.Lease, error) {
+	race := race{b: h.b}
+	defer race.end(ctx)
 	for ended := ""; ; {
 		sent := boottime.Now()
 		v, e, err := h.confirm(ctx)
@@ -53,10 +55,11 @@ func (h *hold) renewDetached(ctx context.Context) (backend.Lease, error) {
 		if err != nil {
 			return backend.Lease{}, err
 		}
-		if r, err := h.b.apply(ctx, c); err != nil {
-			return backend.Lease{}, err
-		} else if r.ok {
+		switch err := race.apply(ctx, v, c); {
+		case err == nil:
 			return lease, nil
+		case !errors.Is(err, errChanged):
+			return backend.Lease{}, err
 		}
 	}
 }
@@ -81,7 +84,9 @@ func (h *hold) extend(ctx context.Context, v *view, e *entry, sent boottime.Inst
 		c, err = h.addDelay(ctx, v, e, wanted, &in)
 	case shorter:
 		in.Renewal.TTL = h.ttl
-		return v.rewrite(e, in), h.withDelay(backend.NewLease(sent, in.Renewal.End.Sub(sent), h.ttl), in.Delay), nil
+		lease = backend.NewLease(sent, in.Renewal.End.Sub(sent), h.ttl)
+		lease.Extra = in.TTL // of the session, which stays
+		return v.rewrite(e, in), h.withDelay(lease, in.Delay), nil
 	default:
 		err = h.b.renewSession(ctx, e.session)
 		in.renewed(h.ttl, sent.Add(in.lasts()), h.b.clock.Now())

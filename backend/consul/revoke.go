@@ -12,6 +12,8 @@ import (
 // Revoke takes the lock away from the holder whose token starts with prefix. It marks the entry of
 // a dlock run, which then stops its command, unless immediately is set.
 func (b *Backend) Revoke(ctx context.Context, name, prefix string, immediately bool) (backend.Holder, error) {
+	race := race{b: b}
+	defer race.end(ctx)
 	for {
 		v, err := b.load(ctx, name)
 		if err != nil {
@@ -32,7 +34,7 @@ func (b *Backend) Revoke(ctx context.Context, name, prefix string, immediately b
 		if err != nil {
 			return shown, err
 		}
-		if r, err := b.apply(ctx, c); err != nil || r.ok {
+		if err := race.apply(ctx, v, c); !errors.Is(err, errChanged) {
 			return shown, err
 		}
 	}

@@ -101,3 +101,24 @@ func (v *view) checkDelays(s *session, crashed []string) (ops []*api.KVTxnOp) {
 	}
 	return ops
 }
+
+// maxCrashedSlots is how many crashed holders one transaction removes. Each needs two operations, and a take needs up to 12 more.
+const maxCrashedSlots = (mostOps - 12) / 2
+
+// dropCrashedSlots returns operations that remove some crashed holders, if a take in this mode would have to remove more than
+// it can. Otherwise it returns nil.
+func (v *view) dropCrashedSlots(s *session, mode backend.Mode) []*api.KVTxnOp {
+	crashed, live := v.slots()
+	if live > 0 || len(crashed) <= maxCrashedSlots {
+		return nil
+	}
+	if mode.Kind == backend.Slots && mode.N == v.semaphore.Limit { // needs only one slot
+		return nil
+	}
+	batch := crashed[:maxCrashedSlots]
+	sem := semaphore{v.semaphore.Limit, v.slotSessions()}
+	for _, id := range batch {
+		delete(sem.Holders, id)
+	}
+	return append(v.checkDelays(s, batch), replace(v.lock, sem))
+}

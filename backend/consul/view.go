@@ -22,6 +22,7 @@ type view struct {
 	keys      keys
 	entries   []*entry // the queue, which starts with the holders
 	waiting   *api.KVPair
+	yield     *api.KVPair
 	period    *api.KVPair
 	runs      []queue.StoredRun
 	queueSeen bool // Consul has shown a key of the queue
@@ -112,6 +113,8 @@ func (v *view) addQueueKey(id string, p *api.KVPair) {
 	switch e := (&entry{id: id, session: p.Session, pair: p}); {
 	case id == waitingKey:
 		v.waiting = p
+	case id == yieldKey:
+		v.yield = p
 	case id == periodKey:
 		v.period = p
 	case p.Session != "" && v.decoded(e.decode(p.Value)) && e.Token != "":
