@@ -35,7 +35,7 @@ function report(code) {
   if (code === exitLost) {
     fail(`The lock ${name} was lost. Steps without "dlock run --token" may have run beside another job.`, code);
   } else if (code !== 0) {
-    fail(`The lock ${name} was not released, and may have been lost. It expires after its TTL.`, code);
+    fail(`The lock ${name} was not released, and may have been lost. Otherwise it stays until it expires.`, code);
   } else {
     say(`Released the lock ${name}.`);
   }

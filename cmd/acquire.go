@@ -81,7 +81,7 @@ func newAcquireCmd(a *app, runF func(*acquireOptions) error) *cobra.Command {
 		ValidArgsFunction: a.completeNames,
 	}
 	o.addFlags(c.Flags())
-	c.Flags().Lookup("ttl").Usage = "expire after `D` unless renewed ($DLOCK_TTL)"
+	c.Flags().Lookup("ttl").Usage = "expire after `D` unless renewed; on Consul, after up to twice that ($DLOCK_TTL)"
 	c.Flags().Var(&o.pool, "pool", "take one free member of `LIST`, such as rig1,rig2, and print it before the token")
 	c.Flags().Var(&o.pid, "pid", "keep the lock until process `PID` exits; in a script, pass $$")
 	c.Flags().Var(&o.grace, "grace", "with --pid: to stop the process, send SIGTERM, then SIGKILL after `D`"+graceLimit)
@@ -162,7 +162,7 @@ func (a *app) acquire(o *acquireOptions) error {
 	}
 	err = lock.HandOver(hurry,
 		func(g backend.Grant) error { return a.deliver(o, lock.Name, g, lock.Owned) },
-		func(why error) { a.ui.Warn(lock.Name, "could not be released, and expires after --ttl: %v", why) })
+		func(why error) { a.ui.Warn(lock.Name, "could not be released, so it stays until it expires: %v", why) })
 	if early, ok := errors.AsType[*held.EarlyLossError](err); ok {
 		return lostToken(early)
 	}
@@ -191,14 +191,24 @@ func (a *app) deliver(o *acquireOptions, name string, g backend.Grant, isNew boo
 		return &exitError{code: exitUnavailable, msg: fmt.Sprintf("cannot print the token, so the lock was released: %v", err)}
 	}
 	if err == nil && o.pid == 0 {
-		left := g.Lease.Sent.Add(g.Lease.TTL).Sub(boottime.Now()).Round(time.Second)
-		note := fmt.Sprintf("the lock expires in %s, at %s, unless it is renewed", text.Short(left), time.Now().Add(left).Format(time.DateTime))
+		note := describeExpiry(g.Lease)
 		if a.settings.lookup("ttl").by == notGiven {
 			note += ". If you need more time, use --ttl"
 		}
 		a.ui.Note(name, "%s", note)
 	}
 	return err
+}
+
+// describeExpiry says when a lease ends, and how much longer the service may keep the lock.
+func describeExpiry(lease backend.Lease) string {
+	left := lease.Sent.Add(lease.TTL).Sub(boottime.Now()).Round(time.Second)
+	end := time.Now().Add(left)
+	s := fmt.Sprintf("the lock expires in %s, at %s, unless it is renewed", text.Short(left), end.Format(time.DateTime))
+	if lease.Extra > 0 {
+		s += ", but the lock service may keep others out until " + end.Add(lease.Extra).Format(time.DateTime)
+	}
+	return s
 }
 
 func lostToken(err error) error {

@@ -142,7 +142,7 @@ func (a *app) keepLock(o *acquireOptions, link *background.Link, signals *runner
 	acquired := func(taken []locks.Lock) error {
 		lock = taken[0]
 		if lock.Lease().Ends() && owner.EndsContainer(link.Process) {
-			a.ui.Warn(o.name, "this container may end with the script, and the lock then stays busy for its TTL; start the script with dlock run")
+			a.ui.Warn(o.name, "this container may end with the script, and the lock then stays busy until it expires; start the script with dlock run")
 		}
 		return nil
 	}

@@ -19,7 +19,7 @@ func (a *app) watchCleanup(service *locks.Service) (hurry context.Context, finis
 			if req.Detached {
 				release = "release"
 			}
-			a.ui.Warn(req.Name, "the lock may be held until its TTL of %s runs out, because the lock service did not confirm the cleanup", text.Exact(req.TTL))
+			a.ui.Warn(req.Name, "the lock may be held for up to %s, because the lock service did not confirm the cleanup", text.Exact(service.Lifetime(req)))
 			a.ui.FollowUp("to free it sooner: " + a.settings.next(release, req.Name, req.Token))
 		}
 	}

@@ -41,7 +41,7 @@ func (f *lockFlags) addFlags(flags flagSet) {
 	flags.BoolVarP(&f.exclusive, "exclusive", "x", false, "exclude all other holders (the default)")
 	flags.Var(&f.slots, "slots", "allow `N` holders at once; all callers must use the same N")
 	f.ttl = duration(locks.DefaultTTL)
-	flags.Var(&f.ttl, "ttl", "if this host crashes, the lock is freed after `D` ($DLOCK_TTL)")
+	flags.Var(&f.ttl, "ttl", "if this host crashes, the lock is freed after `D`; on Consul, after twice that plus up to a minute ($DLOCK_TTL)")
 	addOutageFlag(flags, outageForLocks)
 	f.busyCode = exitBusy
 	flags.VarP(&f.busyCode, "busy-exit-code", "E", "exit with `N` if the lock is busy")

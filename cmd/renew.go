@@ -19,7 +19,8 @@ type renewOptions struct {
 }
 
 const renewLong = `Extend a lock taken with dlock acquire, so that it expires one TTL from now.
-Renewing never shortens the time that is left.
+Renewing never shortens the time that is left. Consul may keep a lock for twice
+its TTL.
 
 ` + renewExitCodes
 

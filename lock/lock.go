@@ -80,7 +80,7 @@ type Lock struct {
 // [Lock.Release], also after a loss. Locks are not reentrant.
 //
 // Before it returns an error, Acquire withdraws its request. That is as patient as a release, but ends about three
-// seconds after ctx. If the service does not confirm it, the error says that the lock may be held until its TTL is over.
+// seconds after ctx. If the service does not confirm it, the error says how long the lock may be held.
 func Acquire(ctx context.Context, b backend.Backend, name string, o Options) (*Lock, error) {
 	if b == nil {
 		return nil, fmt.Errorf("%w lock service: it is nil", backend.ErrInvalid)
@@ -109,7 +109,7 @@ func afterCleanup(ctx context.Context, service *locks.Service, err error) error 
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(cleanupTime, cancel) })()
 	if left := service.AwaitCleanup(hurry); len(left) > 0 {
-		return fmt.Errorf("%w; the lock may be held by token %s for up to %v", err, left[0].Token, left[0].TTL)
+		return fmt.Errorf("%w; the lock may be held by token %s for up to %v", err, left[0].Token, service.Lifetime(left[0]))
 	}
 	return err
 }

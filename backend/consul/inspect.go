@@ -149,8 +149,29 @@ func (v *view) show(e *entry, now record.Time) backend.Holder {
 	}
 	if e.Until != 0 { // on the clock of the agent that the renewing process used
 		h.Left = min(max(time.Millisecond, e.Until.Sub(now)), e.lasts())
+		h.Extra = v.latestEnd(e, now) - h.Left
 	}
 	return h
+}
+
+// clockNoise is how far the end of a session may be from its estimate. An agent only tells the time in whole seconds.
+const clockNoise = 3 * time.Second
+
+// latestEnd returns how long a detached lock can still keep others out, unless it's renewed.
+func (v *view) latestEnd(e *entry, now record.Time) time.Duration {
+	whole, delay := 2*e.TTL, e.Delay
+	end := e.Until.Add(whole - e.lasts())
+	left := min(whole, end.Sub(now))
+	if now.Sub(end) > clockNoise { // a new leader has restarted the session's timer
+		left = whole
+	}
+	if v.group != nil {
+		delay = v.group.Delay
+		if len(v.group.Members) > 1 || v.lock.ModifyIndex > e.pair.ModifyIndex { // other readers have renewed the group's session
+			left = whole
+		}
+	}
+	return max(left, time.Second) + delay
 }
 
 // sessionReason starts the Reason of a holder that is another program. The rest is its session.

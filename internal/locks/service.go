@@ -49,6 +49,14 @@ func (s *Service) withCleanup(ctx context.Context) context.Context {
 // ctx ends. It returns the requests that may still hold their locks.
 func (s *Service) AwaitCleanup(ctx context.Context) []backend.Request { return s.cleanups.Wait(ctx) }
 
+// Lifetime returns how long a request that AwaitCleanup has returned can keep others out.
+func (s *Service) Lifetime(req backend.Request) time.Duration {
+	if limits := s.b.Limits(); limits.Kind == "consul" { // a session lasts twice its TTL, and the lock-delay follows
+		return 2*req.TTL + limits.MaxLease
+	}
+	return req.TTL
+}
+
 // Close closes the connections, which may be stuck in a request that was abandoned.
 func (s *Service) Close() {
 	ctx, cancel := context.WithTimeout(context.Background(), closeLimit)

@@ -57,7 +57,7 @@ func DescribeHolder(h backend.Holder) string {
 		s += ", not renewed for " + text.Short(d)
 	}
 	if showsTimeLeft(h) {
-		s += fmt.Sprintf(", %s left", text.Short(h.Left))
+		s += ", " + timeLeft(h, " left")
 	}
 	if h.Owner.Kind == backend.Foreign && !h.Leased && h.Owner.PID == 0 {
 		s += ", no expiry known"
@@ -69,6 +69,31 @@ func DescribeHolder(h backend.Holder) string {
 		s += ", suspended"
 	}
 	return s
+}
+
+// timeLeft returns the rest of a lease, followed by suffix. If the service may keep the lock longer, it also says how long.
+func timeLeft(h backend.Holder, suffix string) string {
+	lease := text.Short(h.Left) + suffix
+	if h.Extra <= 0 {
+		return lease
+	}
+	latest := "at most " + text.Short(roundUp(h.Left+h.Extra))
+	if h.Left < time.Second {
+		return latest + suffix
+	}
+	return lease + " (" + latest + ")"
+}
+
+// roundUp keeps text.Short from understating d.
+func roundUp(d time.Duration) time.Duration {
+	unit := time.Second
+	switch {
+	case d >= 24*time.Hour:
+		unit = time.Hour
+	case d >= time.Hour:
+		unit = time.Minute
+	}
+	return (d + unit - 1).Truncate(unit)
 }
 
 // leaseNoise is by how much a service may misjudge the rest of a lease. Some count in whole seconds.

@@ -98,7 +98,7 @@ func (d *details) addHolder(name string, h backend.Holder) {
 	}
 	d.add("  held for", since(h.Held))
 	if showsTimeLeft(h) {
-		d.add("  time left", text.Short(h.Left))
+		d.add("  time left", timeLeft(h, ""))
 	}
 	if h.Token != "" {
 		d.add("  fencing token", fmt.Sprint(h.Fence))

@@ -189,7 +189,7 @@ func left(h backend.Holder) string {
 	if !showsTimeLeft(h) {
 		return "-"
 	}
-	return text.Short(h.Left)
+	return timeLeft(h, "")
 }
 
 func number(n uint64) string {

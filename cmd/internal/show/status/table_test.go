@@ -116,6 +116,9 @@ func TestDescribeHolders(t *testing.T) {
 	setBack.Held, setBack.Left = 0, time.Hour
 	revoked := run
 	revoked.Revoked = true
+	lingers, overdue := detached, detached
+	lingers.Extra = 4*time.Hour - time.Second
+	overdue.Left, overdue.Extra = time.Millisecond, 40*time.Second
 	for _, c := range []struct {
 		holders []backend.Holder
 		ahead   int
@@ -124,6 +127,8 @@ func TestDescribeHolders(t *testing.T) {
 		{[]backend.Holder{run}, 0, "held by root@web1 (pid 4242, ./backup.sh) for 3m12s"},
 		{[]backend.Holder{run}, 2, "held by root@web1 (pid 4242, ./backup.sh) for 3m12s, 2 ahead in the queue"},
 		{[]backend.Holder{detached}, 0, "held by eve@ci (dlock acquire, reason: deploy) for 1s, 1m00s left"},
+		{[]backend.Holder{lingers}, 0, "held by eve@ci (dlock acquire, reason: deploy) for 1s, 1m00s left (at most 4h01m)"},
+		{[]backend.Holder{overdue}, 0, "held by eve@ci (dlock acquire, reason: deploy) for 1s, at most 41s left"},
 		{[]backend.Holder{foreign}, 0, "held by somebody (not dlock, pid 9)"},
 		{[]backend.Holder{lease}, 0, "held by somebody (not dlock, pid 9), 28s left"},
 		{[]backend.Holder{silent}, 0, "held by root@web1 (pid 4242, ./backup.sh) for 3m12s, not renewed for 23s, 7s left"},
