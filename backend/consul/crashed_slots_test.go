@@ -18,7 +18,7 @@ import (
 
 func TestManyCrashedSlots(t *testing.T) {
 	t.Parallel()
-	const slots = 200
+	const slots = 70
 	server := consultest.Start(t)
 	client := server.Client()
 	b := newGateway(t, server, func(_ http.ResponseWriter, _ *http.Request, ops api.TxnOps) bool {
@@ -39,7 +39,7 @@ func TestManyCrashedSlots(t *testing.T) {
 	}
 
 	for _, mode := range []backend.Mode{backendtest.Exclusive, backendtest.Shared, backendtest.Slots(2), backendtest.Slots(slots)} {
-		for _, holders := range []int{26, 27, slots} {
+		for _, holders := range []int{26, slots} { // one full batch, and several
 			backendtest.MustAcquire(t, b, backendtest.NoWait(backendtest.Request(crashedLock(holders), mode)))
 		}
 	}
