@@ -90,6 +90,11 @@ func (s *session) swapText(ctx context.Context, id lockID, version uint64, text 
 		args = append(args, version)
 	}
 	r, err := s.exec(ctx, write, args...)
+	if number(err) == noSuchTable {
+		if err = s.create(ctx); err == nil {
+			r, err = s.exec(ctx, write, args...)
+		}
+	}
 	if err == nil && r.affected == 0 {
 		err = s.refuseReplica(ctx)
 	}

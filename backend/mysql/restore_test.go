@@ -42,6 +42,9 @@ func TestVersionsDump(t *testing.T) {
 	if err := backendtest.Receive(t, backend.Lost(h), "the loss"); !errors.Is(err, backend.ErrLost) {
 		t.Errorf("after DROP TABLE: %v", err)
 	}
+	if swapped, err := b.SwapPeriod(t.Context(), "j", backend.PeriodRecord{}, []byte("{}"), time.Hour); !swapped {
+		t.Errorf("the stopped run can't be recorded: %v", err)
+	}
 }
 
 // TestVersionsRestore replaces the table under holders that have no queue lock.
