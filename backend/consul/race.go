@@ -2,6 +2,7 @@ package consul
 
 import (
 	"context"
+	"strconv"
 	"time"
 
 	"github.com/hashicorp/consul/api"
@@ -18,8 +19,9 @@ import (
 const (
 	// askAfter is how long a process keeps losing before it asks others to yield. Races among equals are usually over by then.
 	askAfter = 250 * time.Millisecond
-	// maxYield is the longest pause of a start, since the process that asked for it may have died.
-	maxYield = 2 * time.Second
+	// The yield key says how long a start should pause at most, since its creator may die. These are the bounds.
+	minYield = 2 * time.Second
+	maxYield = 10 * time.Second
 	// maxRace is how long a start keeps losing before the lock counts as busy.
 	maxRace = time.Minute
 )
@@ -28,6 +30,7 @@ const (
 type race struct {
 	b         *Backend
 	firstLoss time.Time
+	lastLoss  time.Time
 	request   *api.KVPair // the yield key, if this race has created it
 	yieldEnd  time.Time   // zero before the first pause
 }
@@ -47,9 +50,11 @@ func (r *race) lose(ctx context.Context, v *view) {
 	if !r.hasLost() {
 		r.firstLoss = time.Now()
 	}
+	attemptTime := time.Since(r.lastLoss)
+	r.lastLoss = time.Now()
 	listsHolders := v.group != nil || v.semaphore != nil
 	if listsHolders && v.yield == nil && r.hasLostFor(askAfter) {
-		res, _ := r.b.txn(ctx, create(v.keys.yield(), nil)) // the next attempt reports an outage
+		res, _ := r.b.txn(ctx, create(v.keys.yield(), 3*attemptTime)) // the next attempt reports an outage
 		r.request = res.last(v.keys.yield())
 	}
 }
@@ -58,13 +63,14 @@ func (r *race) hasLost() bool { return !r.firstLoss.IsZero() }
 
 func (r *race) hasLostFor(d time.Duration) bool { return r.hasLost() && time.Since(r.firstLoss) >= d }
 
-// yield pauses briefly if another process has asked for that, and then reports true. All pauses together end after limit.
+// yield pauses briefly if another process has asked for that, and then reports true. All pauses together end within limit.
 func (r *race) yield(ctx context.Context, v *view, limit time.Duration) bool {
 	if v.yield == nil || r.hasLost() || limit <= 0 {
 		return false
 	}
 	if r.yieldEnd.IsZero() {
-		r.yieldEnd = time.Now().Add(limit)
+		asked, _ := strconv.ParseInt(string(v.yield.Value), 10, 64)
+		r.yieldEnd = time.Now().Add(min(max(time.Duration(asked), minYield), limit))
 	}
 	if left := time.Until(r.yieldEnd); left > 0 {
 		return retry.Sleep(ctx, min(left, delayPoll)) == nil
