@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"syscall"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/dlock/dlock/cmd/internal/job/interrupt"
 	"github.com/dlock/dlock/cmd/internal/job/session"
 	"github.com/dlock/dlock/internal/atomicfile"
+	"github.com/dlock/dlock/internal/debuglog"
 	"github.com/dlock/dlock/internal/locks"
 	"github.com/dlock/dlock/internal/locks/owner"
 	"github.com/dlock/dlock/internal/text"
@@ -113,6 +115,7 @@ func (a *app) keep(o *acquireOptions, signals *runner.Signals) error {
 		return usageError("%v", err)
 	}
 	code := a.exitCode(a.named(o.name, a.keepLock(o, link, signals)))
+	a.endDebugLog(code)
 	a.ui.Flush()
 	_ = link.Detach(code)
 	return &exitError{code: code}
@@ -158,7 +161,11 @@ func (a *app) keepLock(o *acquireOptions, link *background.Link, signals *runner
 		}
 		a.ui.Flush()
 		a.ui.Out = link.Stderr(time.Duration(o.grace))
-		return link.Detach(0)
+		a.debug.followScript(link)
+		err := link.Detach(0)
+		// This line also makes a log such as /dev/stderr let go of the caller's pipe.
+		debuglog.Event("keeping the lock in the background", debuglog.Lock(lock.Name), slog.Int("script", link.Process.PID), debuglog.Err(err))
+		return err
 	}
 	script := session.Job{Spec: runner.Spec{Process: link.Process}, Started: started}
 	out, err := j.do(service, link.Target, work{plan: plan, command: script, acquired: acquired})

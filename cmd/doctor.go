@@ -89,6 +89,7 @@ func (a *app) doctor(o *doctorOptions) error {
 	defer cancel()
 	jobs := doctor.Options{TTL: ttl, Outage: limits.Outage, Name: o.name}
 	checks := append(doctor.Examine(ctx, b, jobs), checkVariables(os.Environ(), limits)...)
+	checks = append(checks, a.debug.check()...)
 	if t.File != "" {
 		checks = append(checks, doctor.CheckBackendFile(t.File, t.URL)...)
 	}

@@ -15,7 +15,8 @@ var ownVariables = []string{
 }
 
 // settingVariables returns the names of the variables that configure dlock.
-func settingVariables() (names []string) {
+func settingVariables() []string {
+	names := []string{debugLogVariable}
 	for _, v := range variables {
 		names = append(names, v.name)
 	}

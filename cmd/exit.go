@@ -119,6 +119,7 @@ func (a *app) exitCode(err error) int {
 		return 0
 	}
 	e := a.explain("", err)
+	logFailure(e)
 	switch {
 	case e.urgent && e.code == 0:
 		a.ui.Warn(e.lock, "%s", e.msg)
@@ -129,6 +130,7 @@ func (a *app) exitCode(err error) int {
 		a.ui.Fail(e.lock, e.msg, e.hint)
 	}
 	if e.die != 0 {
+		a.endDebugLog(e.code)
 		a.ui.Flush()
 		runner.Die(e.die)
 	}

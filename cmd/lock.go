@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/dlock/dlock/cmd/internal/mistakes"
 	"github.com/dlock/dlock/cmd/internal/show/status"
 	"github.com/dlock/dlock/cmd/internal/ui"
+	"github.com/dlock/dlock/internal/debuglog"
 	"github.com/dlock/dlock/internal/held"
 	"github.com/dlock/dlock/internal/locks"
 	"github.com/dlock/dlock/internal/locks/acquire"
@@ -135,7 +137,11 @@ func (a *app) notBorrowed(service *locks.Service, plan locks.Plan, err error) er
 func waitProgress(u *ui.Printer, limits backend.Limits, keep func(name string) held.Options) func(name string) acquire.Progress {
 	return func(name string) acquire.Progress {
 		return acquire.Progress{
-			Waiting:  func(w backend.Wait) { u.Progress(name, "waiting: %s", status.DescribeHolders(w.Holders, w.Ahead)) },
+			Waiting: func(w backend.Wait) {
+				holders := status.DescribeHolders(w.Holders, w.Ahead)
+				debuglog.Event("waiting", debuglog.Lock(name), slog.String("reason", holders))
+				u.Progress(name, "waiting: %s", holders)
+			},
 			Acquired: func(waited time.Duration) { u.Progress(name, "acquired after %s", text.Short(waited)) },
 			StillWaiting: func(w backend.Wait, waited time.Duration) {
 				u.Progress(name, "still waiting after %s: %s", text.Short(waited), status.DescribeHolders(w.Holders, w.Ahead))

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"log/slog"
 	"os"
 	"slices"
 	"time"
@@ -15,6 +16,7 @@ import (
 	"github.com/dlock/dlock/cmd/internal/show/status"
 	"github.com/dlock/dlock/internal/atomicfile"
 	"github.com/dlock/dlock/internal/boottime"
+	"github.com/dlock/dlock/internal/debuglog"
 	"github.com/dlock/dlock/internal/secret"
 	"github.com/dlock/dlock/internal/text"
 	"github.com/dlock/dlock/runner"
@@ -230,6 +232,9 @@ func (a *app) runWithReport(o *runOptions, err error) (failed error) {
 	if err == nil {
 		err = a.run(o, summary)
 		err = a.named(o.name, err) // --path has its name only now
+	}
+	if summary.Message != "" {
+		debuglog.Event("job skipped or stopped", debuglog.Lock(o.name), slog.String("reason", summary.Message))
 	}
 	return err
 }

@@ -32,6 +32,7 @@ type app struct {
 	find     target.Finder
 	settings settings
 	crontabs lint.Host
+	debug    debugLog
 }
 
 // Main runs dlock with the arguments after its name and returns its exit code.
@@ -65,13 +66,15 @@ func (a *app) main(args []string) (code int) {
 			a.ui.InternalError(r, debug.Stack())
 			code = exitInternal
 		}
+		a.endDebugLog(code)
 	}()
 	root := newRootCmd(a, args...)
 	root.SetArgs(args)
-	err := root.Execute()
+	c, err := root.ExecuteC()
 	backend.StopLogins()
 	if err != nil && a.settings.flags == nil { // a usage error came first
 		_ = a.loadSettings(root.PersistentFlags())
+		a.startDebugLog(c)
 	}
 	return a.exitCode(err)
 }
@@ -136,7 +139,9 @@ func newRootCmd(a *app, args ...string) *cobra.Command {
 	addSettingFlags(root.PersistentFlags())
 	completeValues(root, "log-format", "text", "json")
 	root.PersistentPreRunE = func(c *cobra.Command, rest []string) error {
-		if err := cmp.Or(a.loadSettings(c.Flags()), mistakes.RefuseOneDash(c, args)); err != nil {
+		err := cmp.Or(a.loadSettings(c.Flags()), mistakes.RefuseOneDash(c, args))
+		a.startDebugLog(c)
+		if err != nil {
 			return c.FlagErrorFunc()(c, err) // dlock run writes its report there
 		}
 		mistakes.WarnMisread(a.ui, c, args, rest)

@@ -12,6 +12,7 @@ import (
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/file"
 	"github.com/dlock/dlock/cmd/internal/job/interrupt"
+	"github.com/dlock/dlock/internal/debuglog"
 	"github.com/dlock/dlock/internal/locks"
 	"github.com/dlock/dlock/internal/locks/target"
 )
@@ -128,6 +129,7 @@ func readTarget(path string) (target.Target, error) {
 func (a *app) service() (*locks.Service, target.Target, error) {
 	t, err := a.settings.target()
 	if err != nil {
+		debuglog.Event("no lock service", debuglog.Err(err))
 		return nil, t, err
 	}
 	service, err := a.open(t)
@@ -146,9 +148,11 @@ func (a *app) open(t target.Target) (*locks.Service, error) {
 		Detail: func(msg string) { a.ui.Detail("", "%s", msg) },
 	})
 	if err != nil {
+		debuglog.Event("no lock service", debuglog.Err(err))
 		return nil, err
 	}
 	service.OnRetry = func(err error, limit time.Duration) { a.ui.Progress("", "%s: %v", stillTrying(limit), err) }
+	logService(t, service.Limits())
 	return service, nil
 }
 

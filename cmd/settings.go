@@ -32,6 +32,7 @@ func addSettingFlags(flags flagSet) {
 		"except on files, on Kubernetes, and when the URL has its own prefix")
 	flags.BoolP("quiet", "q", false, "print errors only, and nothing if the lock is busy ($DLOCK_QUIET)")
 	flags.BoolP("verbose", "v", false, "report progress, even without a terminal")
+	flags.Bool("debug", false, "log each attempt, renewal and signal to stderr. To append that log to a file, set $DLOCK_DEBUG_LOG instead")
 	flags.String("log-format", "text", "`FORMAT` of messages: text or json ($DLOCK_LOG_FORMAT)")
 }
 

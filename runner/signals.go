@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/dlock/dlock/internal/boottime"
+	"github.com/dlock/dlock/internal/debuglog/signallog"
 )
 
 // The signals that a run reacts to or passes on. fatal signals would end this process,
@@ -54,6 +55,7 @@ func Subscribe() *Signals {
 func dropRepeated(received <-chan os.Signal, c chan<- os.Signal) {
 	last := map[os.Signal]boottime.Instant{}
 	for sig := range received {
+		signallog.Event("signal received", sig.(syscall.Signal))
 		now := boottime.Now()
 		if at := last[sig]; !at.IsZero() && now.Sub(at) < sameRequest {
 			continue

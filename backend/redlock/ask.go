@@ -8,6 +8,7 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/internal/rediscommon"
+	"github.com/dlock/dlock/internal/debuglog"
 	"github.com/dlock/dlock/internal/retry"
 )
 
@@ -53,6 +54,9 @@ func send[T any](b *Backend, servers []*server, timeout time.Duration, do reques
 				default:
 				}
 			}), s)
+			if backend.Retryable(err) {
+				debuglog.Event("one server failed", debuglog.Server(s.addr), debuglog.Err(err))
+			}
 			b.report(s, err)
 			r.answers <- answer[T]{s, value, err}
 		})

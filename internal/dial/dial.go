@@ -6,9 +6,12 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"log/slog"
 	"net"
 	"net/netip"
 	"time"
+
+	"github.com/dlock/dlock/internal/debuglog"
 )
 
 // headStart is how long one address of a host is tried before the next one is tried too, as in RFC 8305.
@@ -22,6 +25,18 @@ type Dialer struct {
 
 // DialContext is like that of net.Dialer.
 func (d Dialer) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
+	began := time.Now()
+	conn, err := d.DialUnlogged(ctx, network, address)
+	if err != nil {
+		debuglog.Event("cannot connect", debuglog.Server(address), debuglog.Took(began), debuglog.Err(err))
+	} else if debuglog.IsOn() {
+		debuglog.Event("connected", debuglog.Server(address), slog.String("address", conn.RemoteAddr().String()), debuglog.Took(began))
+	}
+	return conn, err
+}
+
+// DialUnlogged is DialContext for an address that must stay out of the debug log.
+func (d Dialer) DialUnlogged(ctx context.Context, network, address string) (net.Conn, error) {
 	if d.Timeout != 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, d.Timeout)

@@ -19,7 +19,7 @@ var topics = []struct{ title, flags string }{
 	{"Lock service", "backend backend-file outage ttl"},
 	{"Sharing", "shared exclusive slots pool"},
 	{"Which locks", "also also-shared path token token-file fd unlock"},
-	{"Output", "quiet verbose log-format help version"},
+	{"Output", "quiet verbose debug log-format help version"},
 	{"Newer runs win", "sequence supersede replace"},
 	{"Processes and signals", "background kill-mode stop-signal"},
 	{"Advanced", "aligned period-offset min-hold reentrant namespace report-fd on-lost now fcntl start length"},

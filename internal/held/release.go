@@ -8,6 +8,7 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/internal/boottime"
+	"github.com/dlock/dlock/internal/debuglog"
 	"github.com/dlock/dlock/internal/patience"
 	"github.com/dlock/dlock/internal/retry"
 )
@@ -24,7 +25,7 @@ const (
 // Release ends the renewals and releases the lock, as backend.Hold does. It always has a time limit. After the end of
 // ctx, it goes on for at most half a second. Once it has succeeded, further calls do nothing.
 func (l *Lock) Release(ctx context.Context, ran *backend.Result) error {
-	return l.finish(ctx, func(ctx context.Context) error { return l.hold.Release(ctx, ran) })
+	return l.finish(ctx, "release", func(ctx context.Context) error { return l.hold.Release(ctx, ran) })
 }
 
 // FinishLimit returns the budget of a release. The end of the lease can shorten it.
@@ -44,10 +45,10 @@ func (l *Lock) Detach(ctx context.Context, minHold time.Duration, ran *backend.R
 	if !ok || left < time.Millisecond || l.Stop() != nil {
 		return l.Release(ctx, ran)
 	}
-	return l.finish(ctx, func(ctx context.Context) error { return d.Detach(ctx, left, ran) })
+	return l.finish(ctx, "leaving the lock to expire", func(ctx context.Context) error { return d.Detach(ctx, left, ran) })
 }
 
-func (l *Lock) finish(ctx context.Context, request func(context.Context) error) error {
+func (l *Lock) finish(ctx context.Context, event string, request func(context.Context) error) error {
 	l.releasing.Lock()
 	defer l.releasing.Unlock()
 	if l.released {
@@ -58,7 +59,9 @@ func (l *Lock) finish(ctx context.Context, request func(context.Context) error) 
 	if lost != nil && !errors.Is(lost, backend.ErrRevoked) {
 		kept = min(kept, lostLimit)
 	}
+	began := time.Now()
 	err := sendLast(ctx, l.limit, kept, request)
+	debuglog.Event(event, debuglog.Lock(l.name), debuglog.Took(began), debuglog.Err(err))
 	l.released = err == nil
 	return err
 }

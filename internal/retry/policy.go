@@ -33,6 +33,8 @@ type Policy struct {
 	// OnFailure is called with the most useful error after each failure, and with nil once the service works again. It may be nil.
 	OnFailure func(error)
 
+	request, lock string // for the debug log; may be empty
+
 	maxTimeout time.Duration
 	growth     time.Duration // the factor, if it isn't 2
 	spareLast  bool          // leave time for one more attempt before the context ends
@@ -44,16 +46,22 @@ type Policy struct {
 
 var (
 	// Release keeps its attempts short, because one that hangs for long would miss the time between two outages.
-	Release = Policy{Timeout: ShortTimeout, maxTimeout: LongTimeout, spareLast: true}
+	Release = Policy{request: "release", Timeout: ShortTimeout, maxTimeout: LongTimeout, spareLast: true}
 	// Record is for the record beside a lock, and for single renewals.
 	Record = Policy{Timeout: ShortTimeout, maxTimeout: maxTimeout, spareLast: true}
 	// Withdraw begins with a longer attempt, because the request before it has often taken its connection with it.
-	Withdraw = Policy{Timeout: LongTimeout, maxTimeout: maxTimeout, spareLast: true}
+	Withdraw = Policy{request: "withdraw", Timeout: LongTimeout, maxTimeout: maxTimeout, spareLast: true}
 )
 
 // Lock is for the request for a lock. connect is backend.Request.Connect.
 func Lock(connect time.Duration) Policy {
 	return Policy{Timeout: max(LockTimeout, connect), maxTimeout: maxTimeout}
+}
+
+// Named returns a policy whose attempts appear in the debug log as this request for this lock.
+func (p Policy) Named(request, lock string) Policy {
+	p.request, p.lock = request, lock
+	return p
 }
 
 // For returns a policy that begins no attempt once the service has failed for d.
@@ -72,7 +80,7 @@ func (p Policy) Outlasting(outage time.Duration) Policy {
 // Query is for inspect, forget and the requests with a token. It gives up once the service has answered with errors for
 // outage. connect is the additional time that a new connection may need.
 func Query(outage, connect time.Duration) Policy {
-	return Policy{Timeout: LongTimeout + connect, maxTimeout: maxTimeout, spareLast: true, errorOutage: outage}
+	return Policy{request: "query", Timeout: LongTimeout + connect, maxTimeout: maxTimeout, spareLast: true, errorOutage: outage}
 }
 
 // ForList returns the policy of a Query for many locks, whose answer may take long without any fault. So its second attempt

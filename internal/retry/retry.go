@@ -6,11 +6,13 @@ package retry
 
 import (
 	"context"
+	"log/slog"
 	"math/rand/v2"
 	"time"
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/internal/backoff"
+	"github.com/dlock/dlock/internal/debuglog"
 )
 
 // Do calls attempt until it succeeds, another call can't help, p gives up, or ctx ends. It returns the most useful error,
@@ -24,6 +26,7 @@ func Do(ctx context.Context, p Policy, attempt func(context.Context) error) erro
 		t := newTimer(ctx, p.shorten(ctx, wait, downSince), timeout)
 		err := attempt(t)
 		t.stop()
+		p.logAttempt(ctx, t, err)
 		if !backend.Retryable(err) {
 			failures.End()
 			return err
@@ -51,6 +54,18 @@ func Do(ctx context.Context, p Policy, attempt func(context.Context) error) erro
 			return err
 		}
 	}
+}
+
+func (p Policy) logAttempt(ctx context.Context, t *timer, err error) {
+	if !debuglog.IsOn() {
+		return
+	}
+	event := "attempt"
+	if err != nil && ctx.Err() != nil {
+		event = "attempt cut short" // so the server may not be to blame
+	}
+	debuglog.Event(event, slog.String("request", p.request), debuglog.Lock(p.lock), debuglog.Server(LastServer(t)),
+		slog.Duration("timeout", t.length), debuglog.Took(t.began), debuglog.Err(Explain(t, err)))
 }
 
 func mayHaveChanged(err error) error {

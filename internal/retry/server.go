@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/debuglog"
 )
 
 const (
@@ -66,6 +67,9 @@ func (r Request) Answered() {
 	r.server.last = took
 	r.server.lastAt = r.sent.Add(took)
 	r.server.mu.Unlock()
+	if took >= slowAnswer {
+		debuglog.Event("slow answer", debuglog.Server(r.server.address), debuglog.Took(r.sent))
+	}
 	r.Progressed()
 }
 
@@ -113,6 +117,7 @@ func OnServer(ctx context.Context, address string, usual time.Duration) (context
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		if t.hasExpired() {
+			debuglog.Event("server timed out", debuglog.Server(address), debuglog.Took(t.began))
 			s.usedUp = d
 		} else if finished {
 			s.usedUp = 0
@@ -120,17 +125,29 @@ func OnServer(ctx context.Context, address string, usual time.Duration) (context
 	})
 }
 
+// LastServer returns the address to which the last request under ctx was sent, or "".
+func LastServer(ctx context.Context) string {
+	if s := serverOf(ctx); s != nil {
+		return s.address
+	}
+	return ""
+}
+
+func serverOf(ctx context.Context) *server {
+	t := timerOf(ctx)
+	if t == nil {
+		return nil
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.server
+}
+
 // Explain returns err, unless it reports no answer from a server that is still answering slowly. Then the message says how
 // slowly. ctx must come from WithTimeout or WithBudget, or be that of an attempt.
 func Explain(ctx context.Context, err error) error {
-	t := timerOf(ctx)
-	if t == nil || !errors.Is(err, backend.ErrNoAnswer) {
-		return err
-	}
-	t.mu.Lock()
-	s := t.server
-	t.mu.Unlock()
-	if s == nil {
+	s := serverOf(ctx)
+	if s == nil || !errors.Is(err, backend.ErrNoAnswer) {
 		return err
 	}
 	s.mu.Lock()

@@ -40,7 +40,7 @@ func (p *point) start(host string, env []string, args ...string) *process {
 	c.Dir = p.dir
 	c.Env = append([]string{
 		"WHO=" + host, "PATH=/usr/bin:/bin", "TZ=UTC", "AWS_EC2_METADATA_DISABLED=true",
-		"DLOCK_BACKEND=" + p.url, "DLOCK_NAMESPACE=" + p.namespace,
+		"DLOCK_BACKEND=" + p.url, "DLOCK_NAMESPACE=" + p.namespace, "DLOCK_DEBUG_LOG=" + host + ".debug",
 	}, env...)
 	c.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL, Unshareflags: namespaces}
 	if os.Geteuid() != 0 {

@@ -5,6 +5,7 @@ package sweep
 import (
 	"encoding/json"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -50,7 +51,27 @@ func (s *sweep) try(t *testing.T, play scenario, f fault, at int64) *point {
 		last = fence
 	}
 	p.note("started %q, ended %q, inbox %q", p.started(), p.read("ended"), p.read("inbox"))
+	if len(p.broken) > 0 {
+		p.keepLogs()
+	}
 	return p
+}
+
+// keepLogs saves the transcript and each host's debug log, even if the second try will pass.
+func (p *point) keepLogs() {
+	kept, err := os.CreateTemp("", "dlock-sweep-*.log")
+	if err != nil {
+		p.t.Fatal(err)
+	}
+	defer kept.Close()
+	p.notes.Lock()
+	defer p.notes.Unlock()
+	fmt.Fprintln(kept, strings.Join(p.transcript, "\n"))
+	names, _ := fs.Glob(os.DirFS(p.dir), "*.debug") // the pattern is valid
+	for _, name := range names {
+		fmt.Fprintf(kept, "\n%s:\n%s", name, p.read(name))
+	}
+	fmt.Printf("logs: %s: %s\n", p.t.Name(), kept.Name())
 }
 
 // job returns a command that records its start and its end, and whether another job was running.

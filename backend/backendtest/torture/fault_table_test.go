@@ -95,7 +95,7 @@ type faultRun struct {
 
 func newFaultRun(t *testing.T, e entry) *faultRun {
 	service, _ := e.start(t)
-	return &faultRun{jobs: jobs{t, t.TempDir(), faultTTL}, service: service}
+	return &faultRun{jobs: newJobs(t, faultTTL), service: service}
 }
 
 func (r *faultRun) wantNoOverlap() {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend/backendtest"
+	"github.com/dlock/dlock/backend/backendtest/internal/failurelog"
 	"github.com/dlock/dlock/backend/backendtest/torture"
 )
 
@@ -39,6 +40,12 @@ type jobs struct {
 	t   *testing.T
 	dir string
 	ttl time.Duration
+
+	debugLog string // the variable that turns it on
+}
+
+func newJobs(t *testing.T, ttl time.Duration) jobs {
+	return jobs{t, t.TempDir(), ttl, failurelog.Variable(t)}
 }
 
 // job is one dlock run.
@@ -69,6 +76,7 @@ func (js jobs) launch(url string, lock int, command string, flags ...string) *jo
 	args := slices.Concat([]string{"run", "-v", "-b", url}, flags, []string{fmt.Sprint("job", lock), "-c", witness + command})
 	j := &job{Cmd: exec.Command(torture.Program("dlock"), args...), t: js.t, log: log.Name(), ended: make(chan struct{})}
 	j.Dir, j.Stdout, j.Stderr = js.dir, log, log
+	j.Env = append(os.Environ(), js.debugLog)
 	if err := j.Start(); err != nil {
 		js.t.Fatal(err)
 	}

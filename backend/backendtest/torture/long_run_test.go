@@ -37,7 +37,7 @@ func TestLongRun(t *testing.T) {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()
 			service, _ := s.start(t)
-			r := &longRun{jobs: jobs{t, t.TempDir(), leaseOfLong}, url: service.URL, machine: machine}
+			r := &longRun{jobs: newJobs(t, leaseOfLong), url: service.URL, machine: machine}
 			r.begin()
 			for i := range restarts + 1 {
 				r.watch(duration / (restarts + 1))

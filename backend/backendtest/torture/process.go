@@ -117,7 +117,7 @@ func (r *run) startProcess(contender int, args []string, c *Choice) *process {
 	args = append(args, r.section, string(r.resource), string(c.Mode.Kind), strconv.Itoa(c.Mode.N),
 		strconv.FormatInt(c.Work.Milliseconds(), 10), c.Flavour)
 	p := &process{Cmd: exec.Command(args[0], args[1:]...), flavour: c.Flavour}
-	p.Env = append(os.Environ(), "TORTURE_ID="+id)
+	p.Env = append(os.Environ(), "TORTURE_ID="+id, r.debugLog)
 	p.Stderr = &p.said
 	p.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	p.WaitDelay = 10 * time.Second // a section that lives on has stderr

@@ -194,7 +194,7 @@ type survival struct {
 
 func newSurvival(t *testing.T, at setup, seed uint64) *survival {
 	return &survival{
-		jobs: jobs{t: t, dir: t.TempDir()}, setup: at, seed: seed, random: seeded.Random(seed, t.Name(), 0),
+		jobs: newJobs(t, 0), setup: at, seed: seed, random: seeded.Random(seed, t.Name(), 0),
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/backend/backendtest/internal/failurelog"
 	"github.com/dlock/dlock/backend/backendtest/internal/seeded"
 	"github.com/dlock/dlock/backend/backendtest/relay"
 	"github.com/dlock/dlock/backend/backendtest/torture/resource"
@@ -88,6 +89,7 @@ type run struct {
 	t        testing.TB
 	dir      string
 	section  string // the program
+	debugLog string // the variable that turns it on
 	resource resource.Dir
 	tally    tally
 	stop     chan struct{} // closed when no contender is to begin again
@@ -115,7 +117,7 @@ func Run(t testing.TB, c Config) Report {
 	t.Helper()
 	dir := t.TempDir()
 	r := &run{
-		Config: c, t: t, dir: dir, section: Program("section"), stop: make(chan struct{}),
+		Config: c, t: t, dir: dir, section: Program("section"), debugLog: failurelog.Variable(t), stop: make(chan struct{}),
 		live: map[*process]bool{}, holds: map[string]*hold{}, frozen: map[string]int64{},
 		relays: map[*relay.Relay]*sync.Mutex{},
 	}

@@ -15,6 +15,7 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/dlock/dlock/internal/dial"
 	"github.com/dlock/dlock/internal/httpclient"
 	"github.com/dlock/dlock/internal/text"
 )
@@ -84,7 +85,7 @@ func (w *Webhook) Deliver(ctx context.Context, message string) error {
 		password, _ := user.Password()
 		req.SetBasicAuth(user.Username(), password)
 	}
-	transport := httpclient.NewTransport(httpclient.Options{})
+	transport := httpclient.NewTransport(httpclient.Options{Dial: dial.Dialer{}.DialUnlogged})
 	defer transport.CloseIdleConnections()
 	resp, err := transport.RoundTrip(req) // unlike a client, it ignores redirects
 	if err != nil {

@@ -38,6 +38,7 @@ func (o Options) ProgressOf(name string) Progress {
 	if o.Progress != nil {
 		p = o.Progress(name)
 	}
+	p.Keep.Name = name
 	if p.Waiting == nil {
 		p.Waiting = func(backend.Wait) {}
 	}

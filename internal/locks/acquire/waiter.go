@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"log/slog"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -12,6 +13,7 @@ import (
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/internal/cleanup"
+	"github.com/dlock/dlock/internal/debuglog"
 	"github.com/dlock/dlock/internal/held"
 	"github.com/dlock/dlock/internal/patience"
 	"github.com/dlock/dlock/internal/retry"
@@ -42,6 +44,7 @@ type firstWait struct {
 // obtain acquires the lock and starts to keep it. If it returns a lock with an error, the caller must release it.
 func (w *waiter) obtain(ctx context.Context, req backend.Request) (*held.Lock, error) {
 	ctx = cleanup.For(ctx, req)
+	debuglog.Event("asking for the lock", debuglog.Lock(req.Name), slog.String("mode", string(req.Mode.Kind)), slog.Duration("ttl", req.TTL), slog.Bool("waits", !req.NoWait))
 	hold, err := w.send(ctx, req)
 	if err != nil && !cancelled(ctx) {
 		err = w.explain(ctx, err)

@@ -32,7 +32,7 @@ func (p place) load(ctx context.Context) (old backend.PeriodRecord, r record, er
 func (p place) update(ctx context.Context, budget time.Duration, c change) error {
 	ctx, cancel := retry.WithBudget(ctx, budget)
 	defer cancel()
-	return retry.Do(ctx, retry.Record, func(ctx context.Context) error { return p.updateOnce(ctx, c) })
+	return retry.Do(ctx, retry.Record.Named("update record", p.name), func(ctx context.Context) error { return p.updateOnce(ctx, c) })
 }
 
 func (p place) updateOnce(ctx context.Context, c change) error {

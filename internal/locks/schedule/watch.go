@@ -3,9 +3,11 @@ package schedule
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"time"
 
 	"github.com/dlock/dlock/backend/contend"
+	"github.com/dlock/dlock/internal/debuglog"
 	"github.com/dlock/dlock/internal/held"
 	"github.com/dlock/dlock/internal/retry"
 )
@@ -27,7 +29,8 @@ func (j *Job) glance(ctx context.Context) view {
 	ctx, cancel := retry.WithTimeout(ctx, retry.ShortTimeout)
 	defer cancel()
 	r := j.request // an abandoned try must not read it while a grant changes it
-	v, _ := held.Await(ctx, 0, func() (view, error) {
+	began := time.Now()
+	v, err := held.Await(ctx, 0, func() (view, error) {
 		stored, rec, err := j.place.load(ctx)
 		if err != nil {
 			return view{}, err
@@ -37,6 +40,7 @@ func (j *Job) glance(ctx context.Context) view {
 		run, err := r.runOfPeriod(rec.Starts)
 		return view{rec, r, run}, err
 	})
+	debuglog.Event("looked for this period's run", debuglog.Lock(j.place.name), slog.Bool("found", v.run != nil), debuglog.Took(began), debuglog.Err(err))
 	return v
 }
 

@@ -2,11 +2,13 @@ package session
 
 import (
 	"fmt"
+	"log/slog"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/dlock/dlock/cmd/internal/job/joblog"
+	"github.com/dlock/dlock/internal/debuglog"
 	"github.com/dlock/dlock/internal/locks/schedule"
 	"github.com/dlock/dlock/internal/secret"
 	"github.com/dlock/dlock/internal/text"
@@ -57,6 +59,9 @@ func (s *session) report(e runner.Event) {
 				s.lingering = append(s.lingering, p.Command)
 			}
 		}
+	}
+	if e.Kind == runner.WaitingForBackground {
+		debuglog.Event("waiting for the job's background processes", debuglog.Lock(s.List[0].Name), slog.Int("count", len(e.Processes)))
 	}
 	s.events.Runner(e)
 }
