@@ -66,6 +66,15 @@ func (s *session) report(e runner.Event) {
 	s.events.Runner(e)
 }
 
+// logEnd writes the job's own exit code to the debug log. dlock may exit with another one.
+func (s *session) logEnd(r runner.Result) {
+	var code slog.Attr
+	if !r.CodeUnknown {
+		code = slog.Int("code", r.Code)
+	}
+	debuglog.Event("job ended", debuglog.Lock(s.List[0].Name), code)
+}
+
 // logPath returns the name under which a person finds the log.
 func (s *session) logPath() string {
 	path, err := filepath.Abs(*s.Log)
