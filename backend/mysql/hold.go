@@ -119,7 +119,7 @@ func (h *hold) Renew(ctx context.Context) (backend.Lease, error) {
 	return h.renewals.Do(ctx, h.b.opts.address(), limiter, h.extend)
 }
 
-// extend is a inflight.Renew.
+// extend is an inflight.Renew.
 func (h *hold) extend(ctx context.Context, openedAfter boottime.Instant) (lease backend.Lease, err error) {
 	err = h.with(ctx, openedAfter, func(ctx context.Context, s *session) error {
 		stop := s.interruptIfBlocked(ctx)
