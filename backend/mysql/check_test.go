@@ -41,7 +41,7 @@ func TestCheckOfSettings(t *testing.T) {
 	finds(t, server.URL("d"), backend.Warn, "durability", "innodb_flush_log_at_trx_commit is 2")
 	finds(t, server.URL("d"), backend.Warn, "connections", "at most 20")
 	finds(t, server.URL("d"), backend.Warn, "galera", "a node of a cluster")
-	finds(t, server.URL("d"), backend.OK, "session", "its own")
+	finds(t, server.URL("d"), backend.OK, "session", "keep the settings")
 }
 
 // TestCheckOfSessions lets a proxy change the settings that dlock asks for.

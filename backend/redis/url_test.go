@@ -51,11 +51,11 @@ func TestParseURL(t *testing.T) {
 func TestParseURLRefuses(t *testing.T) {
 	t.Parallel()
 	for text, words := range map[string]string{
-		"redis://":                           "hosts is 0",
+		"redis://":                           "host is missing",
 		"redis://:secret@":                   "host",
 		"redis://u:secret@h:x":               "invalid host or port",
 		"redis://u:secret@h:99999":           "invalid host or port",
-		"redis://u:secret@a,b":               "hosts is 2",
+		"redis://u:secret@a,b":               "redlock://",
 		"redis://u:secret@h/x":               "database must be a number",
 		"redis://u:secret@h/-1":              "database must be a number",
 		"redis://u:secret@h/99999999":        "database must be a number",
