@@ -29,6 +29,7 @@ type acquisition struct {
 
 	deadline time.Time // of the wait, or zero
 	race     race      // of the last Try
+	outpaced bool      // that Try has ended after a lost race, while Consul was still answering
 
 	session   *session  // nil before the first try, and after it has ended
 	obstacle  *obstacle // what Wait waits for; nil unless a try with this session found the lock busy
@@ -52,7 +53,7 @@ func (b *Backend) Acquire(ctx context.Context, req backend.Request) (backend.Hol
 	a.deadline, _ = ctx.Deadline()
 	defer b.watches.Leave(&a.place)
 	h, err := b.calls.Contend(ctx, req, b.Limits(), a)
-	if errors.Is(err, backend.ErrNoAnswer) && ctx.Err() != nil && a.race.hasLost() {
+	if errors.Is(err, backend.ErrNoAnswer) && ctx.Err() != nil && a.outpaced {
 		return nil, context.Cause(ctx) // Consul was answering, but others were faster until the wait ended
 	}
 	return h, err
@@ -73,6 +74,7 @@ func (a *acquisition) Try(ctx context.Context) (backend.Hold, error) {
 		case errors.Is(err, errSession):
 			a.loseSession()
 		case !errors.Is(err, errChanged):
+			a.outpaced = a.race.hasLost() && retry.IsAnswering(ctx)
 			return nil, err
 		}
 	}

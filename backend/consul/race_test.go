@@ -19,6 +19,7 @@ import (
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/consultest"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 // writesLock reports whether a transaction changes the key of a lock.
@@ -117,6 +118,27 @@ func TestDistantHostGetsItsTurn(t *testing.T) {
 		})
 		_, err := far.Acquire(ctx, backendtest.Request(uuid.NewString(), backendtest.Shared))
 		if !errors.Is(err, over) || errors.Is(err, backend.ErrUnavailable) {
+			t.Errorf("error: %v", err)
+		}
+	})
+
+	t.Run("silence after a lost race is an outage", func(t *testing.T) {
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		var takes atomic.Int32
+		far := newGateway(t, server, func(out http.ResponseWriter, in *http.Request, ops api.TxnOps) bool {
+			if !writesLock(ops) {
+				return false
+			}
+			if takes.Add(1) > 1 {
+				time.Sleep(retry.LockTimeout * 9 / 10) // the wait ends within the attempt that has lost the race
+				cancel()
+				<-in.Context().Done()
+			}
+			http.Error(out, `{"Errors":[{"What":"index is stale"}]}`, http.StatusConflict)
+			return true
+		})
+		if _, err := far.Acquire(ctx, backendtest.Request(uuid.NewString(), backendtest.Shared)); !errors.Is(err, backend.ErrUnavailable) {
 			t.Errorf("error: %v", err)
 		}
 	})

@@ -133,6 +133,16 @@ func LastServer(ctx context.Context) string {
 	return ""
 }
 
+// IsAnswering reports whether the last answer under ctx is so recent that the next one isn't overdue yet.
+func IsAnswering(ctx context.Context) bool {
+	s, t := serverOf(ctx), timerOf(ctx)
+	if s == nil {
+		return false
+	}
+	silence := time.Since(t.began) - t.answering()
+	return silence < max(2*slowAnswer, s.timeout())
+}
+
 func serverOf(ctx context.Context) *server {
 	t := timerOf(ctx)
 	if t == nil {
