@@ -68,3 +68,12 @@ func TestRootReadsOnlyOrdinaryBackendFilesOfOtherUsers(t *testing.T) {
 		}
 	}
 }
+
+func TestOtherUsersErrorHidesNoJobWithTheSameName(t *testing.T) {
+	const url = "redis://db"
+	h := newCronHost(t)
+	h.write("cron.d/ann", "@hourly ann DAILY j job\n")
+	if !h.rootExpects(url, "-b "+url) {
+		t.Error("root doesn't wait for the job")
+	}
+}

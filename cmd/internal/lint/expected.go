@@ -67,12 +67,15 @@ func (c call) mayTakeTime() bool {
 
 // expectedWithoutErrors leaves out the jobs whose line or lock has an error, which is an alarm already.
 func (r Report) expectedWithoutErrors() []status.CronLine {
-	locks, positions := map[string]bool{}, map[string]bool{}
+	type usersLock struct{ user, name string }
+	locks, positions := map[usersLock]bool{}, map[string]bool{}
 	for _, f := range r.Findings {
 		if f.IsError() {
-			locks[f.lock] = true
+			locks[usersLock{f.runsAs, f.lock}] = true
 			positions[f.Position()] = true
 		}
 	}
-	return slices.DeleteFunc(r.Expected, func(line status.CronLine) bool { return locks[line.Name] || positions[line.Position] })
+	return slices.DeleteFunc(r.Expected, func(line status.CronLine) bool {
+		return locks[usersLock{line.User, line.Name}] || positions[line.Position]
+	})
 }
