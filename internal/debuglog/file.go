@@ -7,6 +7,8 @@ import (
 	"os"
 	"path/filepath"
 	"syscall"
+
+	"github.com/dlock/dlock/internal/atomicfile"
 )
 
 // File returns a writer that appends to path. Only its writes open the file, since even that can hang. After the log has been
@@ -45,6 +47,10 @@ func (f *file) reopen() (err error) {
 			return nil
 		}
 		f.open.Close()
+	}
+	// The keeper and nested runs may use the same number for another file, such as a lock.
+	if d, _ := atomicfile.FindDescriptor(f.path); d.Own && d.Number > syscall.Stderr {
+		return errors.New("it needs a file name instead of a descriptor")
 	}
 	f.open, err = os.OpenFile(f.path, os.O_WRONLY|os.O_APPEND|os.O_CREATE|syscall.O_NONBLOCK|syscall.O_NOCTTY, 0o600)
 	return err
