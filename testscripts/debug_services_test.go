@@ -79,10 +79,13 @@ func leaseServer(t *testing.T) string {
 		defer mu.Unlock()
 		l, found := leases[path.Base(r.URL.Path)]
 		var written lease
+		isWrite := json.NewDecoder(r.Body).Decode(&written) == nil
 		switch {
 		case r.Header.Get("Authorization") != "Bearer s3cret":
 			http.Error(w, "", http.StatusUnauthorized)
-		case json.NewDecoder(r.Body).Decode(&written) == nil:
+		case isWrite && string(written.Metadata["resourceVersion"]) != string(l.Metadata["resourceVersion"]):
+			http.Error(w, `{"kind": "Status", "reason": "Conflict", "code": 409}`, http.StatusConflict)
+		case isWrite:
 			version++
 			written.Metadata["uid"] = written.Metadata["name"]
 			written.Metadata["resourceVersion"] = fmt.Appendf(nil, `"%d"`, version)
