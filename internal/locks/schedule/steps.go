@@ -153,7 +153,7 @@ func (s Steps) update(ctx context.Context, seen *backend.PeriodRecord, budget ti
 		ctx, cancel := retry.WithBudget(ctx, budget)
 		defer cancel()
 		var last error
-		err := retry.Do(ctx, retry.Release, func(ctx context.Context) error {
+		err := retry.Do(ctx, retry.Release.Named("update steps", s.place.name), func(ctx context.Context) error {
 			if seen != nil {
 				last = s.place.replace(ctx, *seen, c)
 				seen = nil
