@@ -148,6 +148,12 @@ func consulClusterService(t *testing.T) (torture.Service, []torture.Fault) {
 		time.Sleep(stepWork / 10) // usually enough for the step to start
 		return found
 	}
+	// A restarted server replays old lock-delays, whose timers also delete a newer delay of the same key. dlock can't prevent
+	// that, so the manual asks for a pause between restarts. Consul doesn't show when these timers have fired.
+	restoreAndPause := func(s *consultest.Server) {
+		c.restore(s)
+		time.Sleep(stepTTL + 2*time.Second) // steps have the longest delay
+	}
 	var one sync.Mutex
 	fault := func(name string, every time.Duration, choose func() *consultest.Server, begin, end func(*consultest.Server)) torture.Fault {
 		return torture.OwnFault(name, every, func() bool {
@@ -164,8 +170,8 @@ func consulClusterService(t *testing.T) (torture.Service, []torture.Fault) {
 		})
 	}
 	return s, []torture.Fault{
-		fault("remove member", time.Second, underStep, c.removeDuringStarts, c.restore),
-		fault("kill member", 20*time.Second, anyServer, func(s *consultest.Server) { s.Kill() }, c.restore),
+		fault("remove member", time.Second, underStep, c.removeDuringStarts, restoreAndPause),
+		fault("kill member", 20*time.Second, anyServer, func(s *consultest.Server) { s.Kill() }, restoreAndPause),
 		fault("stop member", 20*time.Second, anyServer, func(s *consultest.Server) { s.Stop() }, func(s *consultest.Server) { s.Cont() }),
 	}
 }
