@@ -13,7 +13,7 @@ var (
 	plainName = lazyRegexp(`^[\pL\pN_][\pL\pN_./-]*(:[\pL\pN_.-]+)*$`)
 )
 
-// checkLine checks a line if it calls dlock for a user whom the table covers, and reports whether it does.
+// checkLine checks a dlock line. It reports false for other lines, and for those of users that the table doesn't cover.
 // j has what all jobs of the line share.
 func (c *checker) checkLine(t Table, l line, j job) (callsDlock bool) {
 	column := t.columnProblem(l.rest)

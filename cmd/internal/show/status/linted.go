@@ -24,7 +24,7 @@ type CronLine struct {
 	Label    string // that name if it may be printed, or ""
 	Subject  string // identifies the job in an alarm
 	Position string // FILE:LINE
-	User     string // whom cron runs it as
+	User     string // the user that cron runs it as
 	Schedule string // cron's own times
 	Period   calendar.Period
 	Setup    string // see lint.Watch
