@@ -129,6 +129,8 @@ func TestQueueCostsNoLock(t *testing.T) {
 		{3, 160, time.Second},
 		{1, 280, time.Second},    // the queue is longer than the timeout of a renewal
 		{3, 80, 2 * time.Second}, // the first requests are overdue
+		{1, 53, 3 * time.Second}, // each first renewal is repeated, and the repetition waits in the queue
+		{3, 53, 3 * time.Second},
 	} {
 		t.Run(fmt.Sprint(c.locks, " on ", c.servers, " at ", c.trip), func(t *testing.T) {
 			virtualtime.Test(t, func(t *testing.T) {

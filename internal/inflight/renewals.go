@@ -19,7 +19,8 @@ const answerGap = 250 * time.Millisecond
 // repetitions would make the queue of a Limiter ever longer.
 type Renewals struct {
 	mu     sync.Mutex
-	newest *renewal // nil if it has ended, or if any renewal has succeeded since it began
+	newest *renewal      // nil if it has ended, or if any renewal has succeeded since it began
+	lease  backend.Lease // the most recent one that a renewal has returned
 }
 
 // renewal is one call of Renew.
@@ -45,16 +46,19 @@ func (r *Renewals) Do(ctx context.Context, address string, limiter *Limiter, ren
 
 // Overlap is like Do, but doesn't wait for a renewal that is already on its way, however slow the server has been. It's for
 // services whose next request may reach another server.
+//
+// A renewal isn't sent if the lease was renewed while it waited. Each success leads to a new renewal, so the hold would
+// otherwise keep two places in the queue for good.
 func (r *Renewals) Overlap(ctx context.Context, limiter *Limiter, renew func(context.Context) (backend.Lease, error)) (backend.Lease, error) {
-	earlier := r.underway()
-	lease, err := r.shareOrRun(ctx, limiter.address, limiter, earlier, func(ctx context.Context, _ boottime.Instant) (backend.Lease, error) {
-		if earlier != nil && isClosed(earlier.ended) && earlier.err == nil {
+	before := r.currentLease()
+	lease, err := r.shareOrRun(ctx, limiter.address, limiter, r.underway(), func(ctx context.Context, _ boottime.Instant) (backend.Lease, error) {
+		if r.currentLease() != before {
 			return backend.Lease{}, errNeedless
 		}
 		return renew(ctx)
 	})
 	if errors.Is(err, errNeedless) {
-		return earlier.lease, nil
+		return r.currentLease(), nil
 	}
 	return lease, err
 }
@@ -62,6 +66,12 @@ func (r *Renewals) Overlap(ctx context.Context, limiter *Limiter, renew func(con
 // errNeedless means that an earlier renewal succeeded while this one was in the queue. It's retryable, so that the Limiter
 // doesn't take it for an answer of the server.
 var errNeedless = fmt.Errorf("%w: the renewal was not sent", backend.ErrUnavailable)
+
+func (r *Renewals) currentLease() backend.Lease {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.lease
+}
 
 // underway returns the newest renewal if it has left the queue, or else nil.
 func (r *Renewals) underway() *renewal {
@@ -154,6 +164,9 @@ func (r *Renewals) end(own *renewal) {
 	defer r.mu.Unlock()
 	if r.newest == own || own.err == nil {
 		r.newest = nil
+	}
+	if own.err == nil && own.lease.Sent > r.lease.Sent {
+		r.lease = own.lease
 	}
 	close(own.ended)
 }
