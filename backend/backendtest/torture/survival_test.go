@@ -70,10 +70,10 @@ func behindRelay(t *testing.T, at site) setup {
 	return setup{strings.Replace(at.url, at.Addr(), r.Addr(), 1), kinds, lanes}
 }
 
-// zooKeeperEnsemble has the usual ticks, so its followers miss a silent leader after 10 s. One server of three falls silent
+// zooKeeperEnsemble has the usual timing, so its followers miss a silent leader after 10 s. One server of three falls silent
 // until the jobs that stay with it have been stopped.
 func zooKeeperEnsemble(t *testing.T) setup {
-	e := zktest.StartEnsemble(t, 3, "tickTime=2000", "initLimit=10", "syncLimit=5")
+	e := zktest.StartEnsemble(t, 3, "tickTime=2000", "initLimit=10", "syncLimit=5", "-Dzookeeper.leaderConnectDelayDuringRetryMs=100")
 	t.Cleanup(func() {
 		for _, s := range e.Servers {
 			if t.Failed() {

@@ -31,6 +31,10 @@ type Ensemble struct {
 // link is the way that one server, as a follower, takes to another.
 type link struct{ from, to *Server }
 
+// patientFollowers lengthens the pauses between a follower's five attempts to reach a new leader. By default, it gives up
+// after 0.4 s, which is too soon on a busy machine. If the leader needs that follower, no server works for initLimit ticks.
+const patientFollowers = "-Dzookeeper.leaderConnectDelayDuringRetryMs=750"
+
 // StartEnsemble starts n servers and returns when all serve clients. Settings are those
 // of Start, for each.
 func StartEnsemble(t testing.TB, n int, settings ...string) *Ensemble {
@@ -57,7 +61,7 @@ func startEnsemble(t testing.TB, n int, cuttable bool, settings []string) *Ensem
 		e.Servers = append(e.Servers, s)
 	}
 	for i, s := range e.Servers {
-		s.settings = append([]string{sharedClasses(t), "initLimit=50", "syncLimit=5"}, settings...)
+		s.settings = append([]string{sharedClasses(t), "initLimit=50", "syncLimit=5", patientFollowers}, settings...)
 		for j, o := range e.Servers {
 			addr := fmt.Sprintf("127.0.0.1:%d", quorum[o])
 			if s != o && cuttable {
