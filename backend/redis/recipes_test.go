@@ -162,10 +162,11 @@ func TestClocksOfTwoClientsApart(t *testing.T) {
 	if len(commands) < 8 {
 		t.Errorf("commands: %q", commands)
 	}
-	asked := []string{"1000", "60000", "3600000"} // the TTLs, which may be the time since the boot
+	// These are the TTLs of the locks and of a waiter's place. Any of them may happen to equal the machine's uptime.
+	ttls := []string{"1000", "60000", "3600000", fmt.Sprint(maxStay.Milliseconds())}
 	for _, command := range commands {
 		for _, word := range command {
-			if n, err := strconv.ParseFloat(word, 64); err == nil && isTime(n) && !slices.Contains(asked, word) {
+			if n, err := strconv.ParseFloat(word, 64); err == nil && isTime(n) && !slices.Contains(ttls, word) {
 				t.Errorf("a time was sent: %q", command)
 			}
 		}
