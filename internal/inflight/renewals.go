@@ -20,7 +20,7 @@ const answerGap = 250 * time.Millisecond
 type Renewals struct {
 	mu     sync.Mutex
 	newest *renewal      // nil if it has ended, or if any renewal has succeeded since it began
-	lease  backend.Lease // the most recent one that a renewal has returned
+	lease  backend.Lease // from the successful renewal that was sent last
 }
 
 // renewal is one call of Renew.

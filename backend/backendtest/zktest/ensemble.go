@@ -31,8 +31,8 @@ type Ensemble struct {
 // link is the way that one server, as a follower, takes to another.
 type link struct{ from, to *Server }
 
-// patientFollowers lengthens the pauses between a follower's five attempts to reach a new leader. By default, it gives up
-// after 0.4 s, which is too soon on a busy machine. If the leader needs that follower, no server works for initLimit ticks.
+// patientFollowers spreads a follower's five attempts to reach a new leader over 3 s. The default of 0.4 s is too short for a
+// busy machine. If the only follower gives up, the whole ensemble is down for initLimit ticks.
 const patientFollowers = "-Dzookeeper.leaderConnectDelayDuringRetryMs=750"
 
 // StartEnsemble starts n servers and returns when all serve clients. Settings are those
