@@ -17,7 +17,7 @@ var virtualOnly = []string{"VirtualHostDomainRequired", "SecondLevelDomainForbid
 
 // chooseStyle decides whether the bucket goes into the host name. Amazon expects that. A profile counts only for a store
 // that the URL does not name, since it may be meant for the job.
-func (at *place) chooseStyle(o Options, p profile) {
+func (at *objectStore) chooseStyle(o Options, p profile) {
 	switch style := o.Options["addressing-style"]; {
 	case style != "":
 		at.virtual.Store(style == virtualStyle)
@@ -27,7 +27,7 @@ func (at *place) chooseStyle(o Options, p profile) {
 }
 
 // fitsHostName reports whether the bucket can precede the store's host name. Certificates do not allow a dot in it.
-func (at *place) fitsHostName(bucket string) bool {
+func (at *objectStore) fitsHostName(bucket string) bool {
 	if at.endpoint != nil && (net.ParseIP(at.endpoint.Hostname()) != nil || !strings.Contains(at.endpoint.Hostname(), ".")) {
 		return false
 	}
@@ -35,7 +35,7 @@ func (at *place) fitsHostName(bucket string) bool {
 }
 
 // followStyle puts the bucket into the host name if the store demands that with err. It reports whether it does.
-func (at *place) followStyle(o Options, err error) bool {
+func (at *objectStore) followStyle(o Options, err error) bool {
 	if !slices.Contains(virtualOnly, code(err)) || o.Options["addressing-style"] != "" || !at.fitsHostName(o.Bucket) {
 		return false
 	}

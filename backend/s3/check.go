@@ -43,7 +43,7 @@ func (b *Backend) Check(ctx context.Context, _ time.Duration) []backend.Check {
 // isTigris reports whether the host name or the software of the store is that of Tigris. Writes from one host cannot show
 // that it checks conditions only within a region.
 func (b *Backend) isTigris(ctx context.Context) bool {
-	at, err := b.place()
+	at, err := b.objectStore()
 	if err != nil || at.endpoint == nil {
 		return false
 	}

@@ -64,7 +64,7 @@ func code(err error) string {
 
 // send sends a request. If the store refuses keys that it accepted before, they are read again.
 func (b *Backend) send(ctx context.Context, r request) (a answer, err error) {
-	at, err := b.place()
+	at, err := b.objectStore()
 	if err != nil {
 		return a, err
 	}
@@ -83,7 +83,7 @@ func (b *Backend) send(ctx context.Context, r request) (a answer, err error) {
 }
 
 // sendToBucket sends a request, and repeats it if the store wants another region or the bucket in the host name.
-func (b *Backend) sendToBucket(ctx context.Context, at *place, keys aws.Credentials, r request) (answer, error) {
+func (b *Backend) sendToBucket(ctx context.Context, at *objectStore, keys aws.Credentials, r request) (answer, error) {
 	region := *cmp.Or(b.region.Load(), &at.region)
 	a, err := b.sendOnce(ctx, at, region, keys, r)
 	if at.followStyle(b.opts, err) {
@@ -101,7 +101,7 @@ func keysRefused(err error) bool {
 	return slices.Contains([]string{"ExpiredToken", "InvalidToken", "TokenRefreshRequired", "InvalidAccessKeyId", "SignatureDoesNotMatch"}, code(err))
 }
 
-func (b *Backend) sendOnce(ctx context.Context, at *place, region string, keys aws.Credentials, r request) (a answer, err error) {
+func (b *Backend) sendOnce(ctx context.Context, at *objectStore, region string, keys aws.Credentials, r request) (a answer, err error) {
 	ctx = httpclient.Repeatable(ctx) // a condition lets a write succeed only once
 	req, err := http.NewRequestWithContext(ctx, r.method, at.url(region, b.opts.Bucket, r), bytes.NewReader(r.body))
 	if err != nil {

@@ -35,7 +35,7 @@ func (b *Backend) fetchKeys(ctx context.Context) (keys aws.Credentials, expires 
 	if l := b.urlKeys.Load(); l.User != "" {
 		return aws.Credentials{AccessKeyID: l.User, SecretAccessKey: l.Password}, expires, nil
 	}
-	at, err := b.place()
+	at, err := b.objectStore()
 	if err != nil {
 		return keys, expires, err
 	}
@@ -66,7 +66,7 @@ type keyChain struct {
 	passing atomic.Bool // the last request has failed for a reason that may pass
 }
 
-func newKeyChain(at *place, p config.SharedConfig) *keyChain {
+func newKeyChain(at *objectStore, p config.SharedConfig) *keyChain {
 	c := &keyChain{}
 	c.env, _ = config.NewEnvConfig() // it reads the variables for credentials before those that can be invalid
 	c.sdk = aws.Config{

@@ -33,7 +33,7 @@ func hosted(t *testing.T, address string, front func(http.ResponseWriter, *http.
 	}))
 	t.Cleanup(server.Close)
 	b := open(t, address)
-	at, err := b.place()
+	at, err := b.objectStore()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -65,7 +65,7 @@ func TestAddressingStyle(t *testing.T) {
 		t.Setenv("AWS_PROFILE", tt.profile)
 		t.Setenv("AWS_ENDPOINT_URL", tt.variable)
 		o := options(t, tt.address)
-		at, err := New(o).place()
+		at, err := New(o).objectStore()
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -149,7 +149,7 @@ func TestFullQuotaIsNoMissingRight(t *testing.T) {
 
 func TestDirectoryBucketIsRefused(t *testing.T) {
 	t.Parallel()
-	if _, err := New(options(t, "s3://k:s@b--euw1-az1--x-s3")).place(); err == nil || !strings.Contains(err.Error(), "S3 Express") {
+	if _, err := New(options(t, "s3://k:s@b--euw1-az1--x-s3")).objectStore(); err == nil || !strings.Contains(err.Error(), "S3 Express") {
 		t.Errorf("%v, want a refusal that names S3 Express", err)
 	}
 }

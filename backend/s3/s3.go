@@ -106,16 +106,16 @@ type Backend struct {
 
 // client is what the requests of a Backend share.
 type client struct {
-	opts       Options
-	place      func() (*place, error)
-	region     atomic.Pointer[string] // of the bucket, if the store has named it
-	conditions conditions
-	calls      pending.Calls
-	limiter    *inflight.Limiter
+	opts        Options
+	objectStore func() (*objectStore, error)
+	region      atomic.Pointer[string] // of the bucket, if the store has named it
+	conditions  conditions
+	calls       pending.Calls
+	limiter     *inflight.Limiter
 
 	keys     httpclient.Credentials[aws.Credentials]
 	urlKeys  atomic.Pointer[backend.Login] // as last read
-	fetched  atomic.Bool                   // fetchKeys has used the profile of the place
+	fetched  atomic.Bool                   // fetchKeys has used the profile of the object store
 	reloader backend.Reloader[Options]
 }
 
@@ -129,7 +129,7 @@ func New(opts Options) *Backend {
 	}
 	b := &Backend{client: &client{opts: opts, conditions: conditions{probing: make(chan struct{}, 1)}}}
 	b.limiter = httpclient.NewLimiter(opts.address(), mostRequests)
-	b.place = sync.OnceValues(func() (*place, error) { return opts.findPlace(b.limiter) })
+	b.objectStore = sync.OnceValues(func() (*objectStore, error) { return opts.findObjectStore(b.limiter) })
 	b.keys.Fetch, b.keys.Pending = b.fetchKeys, "the source of the AWS credentials has not answered yet"
 	b.urlKeys.Store(&opts.Login)
 	b.Engine = record.NewEngine(store{b}, b.Limits)
@@ -173,7 +173,7 @@ func (b *Backend) Limits() backend.Limits {
 // Close closes the connections.
 func (b *Backend) Close() error {
 	b.calls.Close()
-	if at, err := b.place(); err == nil {
+	if at, err := b.objectStore(); err == nil {
 		at.http.CloseIdleConnections()
 	}
 	return nil

@@ -101,7 +101,7 @@ func TestAddress(t *testing.T) {
 		"s3://k:s@b/p?endpoint=http://h:1/x": "http://h:1/x/b/p/j%252F.lock",
 	} {
 		b := New(options(t, address))
-		s, err := b.place()
+		s, err := b.objectStore()
 		if err != nil {
 			t.Fatal(err)
 		}

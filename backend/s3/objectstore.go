@@ -20,8 +20,8 @@ import (
 	"github.com/dlock/dlock/internal/limited"
 )
 
-// place is the store that has the bucket. It is found once: a lock cannot move to another store.
-type place struct {
+// objectStore is the service that has the bucket. It is found once: a lock cannot move to another store.
+type objectStore struct {
 	endpoint *url.URL    // nil for Amazon
 	source   string      // of the endpoint
 	region   string      // as configured. The store may name another one
@@ -34,8 +34,8 @@ type place struct {
 // mostRequests run at once. That renews 1,000 locks in time if a request takes 100 ms.
 const mostRequests = 64
 
-// findPlace sends no request. The URL takes precedence over the settings of Amazon's tools.
-func (o Options) findPlace(limiter *inflight.Limiter) (*place, error) {
+// findObjectStore sends no request. The URL takes precedence over the settings of Amazon's tools.
+func (o Options) findObjectStore(limiter *inflight.Limiter) (*objectStore, error) {
 	p, errProfile := readProfile()
 	endpoint, source := o.findEndpoint(p.SharedConfig)
 	switch {
@@ -45,7 +45,7 @@ func (o Options) findPlace(limiter *inflight.Limiter) (*place, error) {
 	case p.Profile+endpoint == "": // the profile is meant for the job, but on other hosts it may name a store
 		o.Alert(fmt.Sprintf("using Amazon S3 with the keys in the URL, despite an %v", errProfile))
 	}
-	at := &place{source: source, profile: p.SharedConfig}
+	at := &objectStore{source: source, profile: p.SharedConfig}
 	at.region = cmp.Or(o.Options["region"], os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"), p.Region, "us-east-1")
 	var err error
 	if at.endpoint, err = parseEndpoint(endpoint); err != nil {
@@ -136,7 +136,7 @@ func amazonDomain(region string) string {
 }
 
 // url returns the URL of a request.
-func (at *place) url(region, bucket string, r request) string {
+func (at *objectStore) url(region, bucket string, r request) string {
 	u, path := url.URL{Scheme: "https", Host: "s3." + region + "." + amazonDomain(region)}, "/"+r.key
 	if at.endpoint != nil {
 		u = *at.endpoint
@@ -157,7 +157,7 @@ var _ backend.Locator = (*Backend)(nil)
 // Locate returns the store, the bucket and the key of a lock.
 func (b *Backend) Locate(name string) []backend.Location {
 	server := backend.Location{What: "server", Value: "unknown", Source: "invalid AWS settings"}
-	if at, err := b.place(); err == nil {
+	if at, err := b.objectStore(); err == nil {
 		server.Value, server.Source = "s3."+amazonDomain(at.region), at.source
 		if at.endpoint != nil {
 			server.Value = strings.TrimRight(at.endpoint.String(), "/")
