@@ -40,6 +40,7 @@ const (
 	sampleTTL     = 10 * time.Minute
 	sampleCron    = "30 2 * * 1-5"
 	sampleLogLine = "Datenträger voll"
+	sampleNode    = "dlock-sessions"
 
 	// sampleBoot replaces the boot ID in samples, so that their processes always belong to another machine.
 	sampleBoot = "00000000-0000-4000-8000-00000000b007"
@@ -96,6 +97,10 @@ func recordSample(t *testing.T, s service, r release, path string) {
 		token := strings.TrimSpace(old.want(0, "acquire", ttl, reason, "detached/stepped"))
 		old.want(0, "run", "--token", token, "detached/stepped", "true")
 		names = append(names, "detached/stepped")
+	}
+	if r.number >= 12 && s.name == "consul" { // 0.12.0 brought node=
+		host{t, old.program, old.url + "?node=" + sampleNode}.want(0, "acquire", ttl, reason, "detached/node")
+		names = append(names, "detached/node")
 	}
 	if slices.Contains(names, "slots") {
 		old.start("slots", ttl, modes["slots"]).running()

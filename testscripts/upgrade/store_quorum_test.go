@@ -68,7 +68,9 @@ func (c consul) dump(t *testing.T, place int) (entries []entry) {
 	sessions, _, err := c.Client().Session().List(nil)
 	check(t, err)
 	for _, s := range sessions {
-		s.Node = ""
+		if s.Node != sampleNode {
+			s.Node = "" // the agent's
+		}
 		entries = append(entries, entry{Kind: "session", Key: s.ID, Value: toJSON(t, s)})
 	}
 	pairs, _, err := c.Client().KV().List(placeName(place), nil)
@@ -82,6 +84,9 @@ func (c consul) dump(t *testing.T, place int) (entries []entry) {
 
 func (c consul) restore(t *testing.T, _ int, s *sample) {
 	client := c.Client()
+	for _, l := range s.Locks {
+		advanceIndex(t, client.KV(), l.Fence)
+	}
 	for i := range s.Entries {
 		e := s.Entries[i]
 		pair := &api.KVPair{Key: e.Key, Value: []byte(e.Value), Flags: e.Flags, Session: e.Lease}
@@ -89,6 +94,10 @@ func (c consul) restore(t *testing.T, _ int, s *sample) {
 		case e.Kind == "session":
 			var session api.SessionEntry
 			check(t, json.Unmarshal([]byte(e.Value), &session))
+			if session.Node != "" {
+				_, err := client.Catalog().Register(&api.CatalogRegistration{Node: session.Node, Address: "192.0.2.1"}, nil)
+				check(t, err)
+			}
 			id, _, err := client.Session().CreateNoChecks(&session, nil)
 			check(t, err)
 			s.rewrite(t, strings.NewReplacer(e.Key, id).Replace) // the server chooses the ID
@@ -100,6 +109,19 @@ func (c consul) restore(t *testing.T, _ int, s *sample) {
 			_, err := client.KV().Put(pair, nil)
 			check(t, err)
 		}
+	}
+}
+
+// advanceIndex writes until Consul's index has passed a fencing token, as it had on the server that the sample is from.
+func advanceIndex(t *testing.T, kv *api.KV, fence uint64) {
+	for {
+		_, meta, err := kv.Get("index", nil)
+		check(t, err)
+		if meta.LastIndex >= fence {
+			return
+		}
+		_, err = kv.Put(&api.KVPair{Key: "index", Flags: meta.LastIndex}, nil)
+		check(t, err)
 	}
 }
 
