@@ -21,7 +21,9 @@ func (s Service) faults(l backend.Limits) (tests []test) {
 		tests = append(tests, test{"a waiter honours the longer lease of the waiter ahead", vanishedAfterHandOver, nil})
 	}
 	if s.DialVia != nil {
-		tests = append(tests, test{"a lease counts from the request", leaseCountsFromRequest, nil})
+		tests = append(tests,
+			test{"a lease counts from the request", leaseCountsFromRequest, nil},
+			test{"a hold has one fencing token after a lost reply", lostReplyKeepsOneFence, nil})
 	}
 	if s.DialVia != nil && canReportAnswers() {
 		tests = append(tests, test{"slow is not down", slowIsNotDown, nil})

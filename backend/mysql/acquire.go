@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/dlock/dlock/backend"
@@ -36,6 +37,7 @@ type acquisition struct {
 
 	maybeTaken bool       // a Try that failed may have taken the lock
 	unanswered bool       // or may still take it, until its connection is closed on the server
+	unsettled  bool       // or its commit may have failed, or may be running where this request can't wait for it
 	abandoned  []*session // closed connections whose last statement may still run
 }
 
@@ -137,6 +139,7 @@ func (a *acquisition) tryOnce(ctx context.Context) (backend.Hold, error) {
 	if _, busy := errors.AsType[*backend.BusyError](err); err != nil && !busy {
 		a.maybeTaken = true
 		a.unanswered = a.unanswered || errors.Is(err, backend.ErrNoAnswer)
+		a.unsettled = a.unsettled || slices.Contains(unknownOutcome, errorNumber(err))
 	}
 	return hold, err
 }
@@ -170,8 +173,8 @@ func (a *acquisition) take(ctx context.Context) (backend.Hold, error) {
 			if err := a.obstacle(ctx, st, claim); err != nil {
 				return nil, err
 			}
+			st.RaiseFence(max(a.newest, uint64(st.now))) // so that fencing tokens also grow after a restore
 		}
-		st.RaiseFence(max(a.newest, uint64(st.now))) // so that fencing tokens also grow after a restore
 		h, err := st.Take(st.now, claim)
 		if _, busy := errors.AsType[*backend.BusyError](err); busy {
 			return nil, &backend.BusyError{Holders: st.holders()}
@@ -179,8 +182,7 @@ func (a *acquisition) take(ctx context.Context) (backend.Hold, error) {
 		if err != nil {
 			return nil, err
 		}
-		// An unanswered write can be read before a semisynchronous replica has it, so it is repeated.
-		taken := isStored && st.justTaken
+		taken := isStored && (st.justTaken || a.earlierTakeIsDurable(ctx))
 		if !taken {
 			taken, err = a.s.write(ctx, a.lock, st)
 		}
@@ -191,6 +193,16 @@ func (a *acquisition) take(ctx context.Context) (backend.Hold, error) {
 			return a.hold(ctx, st, h, sent)
 		}
 	}
+}
+
+// earlierTakeIsDurable reports whether the unanswered write of an earlier Try needn't be repeated, which on a slow disk would
+// time out again. Seeing the write is no proof, because it can be read before the disk or a semisynchronous replica has it.
+func (a *acquisition) earlierTakeIsDurable(ctx context.Context) bool {
+	if !a.maybeTaken || a.unsettled || !a.s.direct {
+		return false
+	}
+	status, err := a.s.replicationStatus(ctx)
+	return err == nil && !status.isSemisynchronous()
 }
 
 // obstacle returns what keeps the request out, apart from the holders in the row.

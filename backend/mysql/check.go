@@ -54,7 +54,7 @@ func (b *Backend) check(ctx context.Context) ([]backend.Check, error) {
 	if err != nil {
 		return nil, err
 	}
-	return []backend.Check{
+	checks := []backend.Check{
 		checkWritable(global), checkDurability(global), b.checkCluster(global), s.checkReplica(ctx), s.checkFailover(ctx),
 		checkDatabase(db.otherTables), s.checkColumns(ctx),
 		s.checkSession(own, "session", "connections keep the settings that dlock asks for", ""),
@@ -63,7 +63,14 @@ func (b *Backend) check(ctx context.Context) ([]backend.Check, error) {
 		s.checkSession(own, "isolation", "dlock's connections use READ COMMITTED", "tx_", "transaction_"),
 		checkConnections(own),
 		backend.ClockCheck(db.now, time.Now()),
-	}, nil
+	}
+	if isMariaDB := s.returning; isMariaDB && b.opts.Pessimistic {
+		const hint = "remove mode=pessimistic for jobs that run for hours or longer. " +
+			"That admits programs that rely on FOR UPDATE alone, so first see docs/backends/mysql.md#modes"
+		checks = append(checks, backend.Problem("mode", backend.Warn, hint,
+			"while a lock is held with mode=pessimistic, MariaDB keeps the undo log of every client's writes, which can fill its disk"))
+	}
+	return checks, nil
 }
 
 // settings are variables of the server, in lower case.
@@ -143,11 +150,10 @@ func (b *Backend) checkCluster(global settings) backend.Check {
 func (s *session) checkFailover(ctx context.Context) backend.Check {
 	const check = "failover"
 	// If a question fails, dlock sees no replica.
-	rows, _ := s.query(ctx, "SHOW GLOBAL STATUS WHERE Variable_name IN ('Slaves_connected', 'Rpl_semi_sync_master_status', 'Rpl_semi_sync_source_status')")
-	status := newSettings(rows)
-	rows, _ = s.query(ctx, "SELECT ID FROM information_schema.PROCESSLIST WHERE COMMAND LIKE 'Binlog Dump%'")
+	status, _ := s.replicationStatus(ctx)
+	rows, _ := s.query(ctx, "SELECT ID FROM information_schema.PROCESSLIST WHERE COMMAND LIKE 'Binlog Dump%'")
 	switch replicas := max(status.number("slaves_connected"), len(rows)); {
-	case status.on("rpl_semi_sync_master_status"), status.on("rpl_semi_sync_source_status"):
+	case status.isSemisynchronous():
 		return backend.Good(check, "replication is semisynchronous. After its timeout, a failover may lose a lock")
 	case replicas > 0:
 		const hint = "promote a replica only after it has caught up. If all of your application's commits can wait for a replica, " +

@@ -3,6 +3,7 @@
 package mysql
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/mysqltest"
 	"github.com/dlock/dlock/backend/backendtest/relay"
+	"github.com/dlock/dlock/internal/integration/programs"
 )
 
 func finds(t *testing.T, address string, level backend.Level, name, words string) {
@@ -71,4 +73,18 @@ func TestInspectFlagsAnUnreadableRecord(t *testing.T) {
 		t.Errorf("inspect: %+v, want a holder and a record that cannot be read", s)
 	}
 	backendtest.MustRelease(t, h)
+}
+
+func TestDoctorWarnsOfMariaDBsUndoLog(t *testing.T) {
+	t.Parallel()
+	server := mysqltest.Start(t)
+	for mode, want := range map[string]bool{"table": false, "pessimistic": !programs.HasMySQL()} {
+		checks := use(t, server.URL("d")+"?mode="+mode).Check(t.Context(), time.Minute)
+		warned := slices.ContainsFunc(checks, func(c backend.Check) bool {
+			return c.Level == backend.Warn && strings.Contains(c.Text, "fill its disk") && strings.Contains(c.Hint, "FOR UPDATE")
+		})
+		if warned != want {
+			t.Errorf("mode=%s: want a warning: %t, got %+v", mode, want, checks)
+		}
+	}
 }

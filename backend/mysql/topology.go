@@ -57,3 +57,13 @@ func (s *session) isReplica() error {
 	s.leaveReplica()
 	return &backend.ServiceError{Msg: fmt.Sprintf(readOnly, s.b.opts.address()), Kind: backend.ErrUnavailable, Err: errRefused, Unchanged: true}
 }
+
+func (s *session) replicationStatus(ctx context.Context) (settings, error) {
+	rows, err := s.query(ctx, "SHOW GLOBAL STATUS WHERE Variable_name IN ('Slaves_connected', 'Rpl_semi_sync_master_status', 'Rpl_semi_sync_source_status')")
+	return newSettings(rows), err
+}
+
+// isSemisynchronous reports whether commits wait for a replica. It needs the result of replicationStatus.
+func (v settings) isSemisynchronous() bool {
+	return v.on("rpl_semi_sync_master_status") || v.on("rpl_semi_sync_source_status")
+}

@@ -2,6 +2,7 @@ package mysql
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"time"
 
@@ -42,6 +43,7 @@ func (a *acquisition) stopLateTakes(ctx context.Context) error {
 	if !a.unanswered {
 		return nil
 	}
+	outOfReach := slices.ContainsFunc(a.abandoned, func(old *session) bool { return !a.s.sees(old) })
 	err := a.checkReplicated(ctx)
 	if err == nil || backend.Unchanged(err) {
 		err = a.killAbandoned(ctx, a.s)
@@ -50,6 +52,7 @@ func (a *acquisition) stopLateTakes(ctx context.Context) error {
 		return err
 	}
 	a.unanswered = false
+	a.unsettled = a.unsettled || outOfReach || err != nil
 	return nil
 }
 
