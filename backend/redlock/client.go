@@ -111,7 +111,7 @@ func (c client) confirm(attempt int64, h history) request[struct{}] {
 // renew extends the lease, and returns how much of it is left.
 func (c client) renew(ctx context.Context, s *server) (time.Duration, error) {
 	ctx = rediscommon.ForHolder(ctx, c.claim.Token)
-	reply, err := s.run(ctx, c.keys, "renew", c.claim.Token, c.claim.slot, c.claim.TTL.Milliseconds(), string(c.claim.Owner.Kind), c.claim.encode())
+	reply, err := s.run(ctx, c.keys, "renew", c.claim.Token, c.claim.slot, c.claim.TTL.Milliseconds(), string(c.claim.Owner.Kind), c.claim.encode(), c.name)
 	if err == nil || errors.Is(err, backend.ErrLost) {
 		err = cmp.Or(s.RefuseReplica(ctx), err)
 	}

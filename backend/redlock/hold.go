@@ -72,7 +72,7 @@ func (h *hold) Detach(ctx context.Context, left time.Duration, ran *backend.Resu
 	}
 	c := h.claim
 	c.Owner.Kind, c.Owner.MinHold = backend.Detached, true
-	return h.end(ctx, h.change("detach", c.slot, h.history.Fence, h.ending(ran), rediscommon.Millis(left), c.encodeOwner()))
+	return h.end(ctx, h.change("detach", c.slot, h.history.Fence, h.ending(ran), rediscommon.Millis(left), c.encodeOwner(), h.name))
 }
 
 // ending returns what the servers remember of this holder.

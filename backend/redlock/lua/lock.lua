@@ -54,7 +54,7 @@ local function answer_lost(s, token)
 end
 
 -- Extends the lease to ttl ms from now, and never shortens it. The claim may have a new ttl.
-function operations.renew(s, token, slot, ttl, kind, claimed)
+function operations.renew(s, token, slot, ttl, kind, claimed, name)
   local lease = find_slot(s, token, slot)
   if not lease or kind == 'run' and last_attempt(s, token) == FINISHED then return answer_lost(s, token) end
   if is_revoked(s, lease) then return { 'revoked', revoker(s, lease) } end
@@ -66,6 +66,7 @@ function operations.renew(s, token, slot, ttl, kind, claimed)
     redis.call('hset', META, 'owner', claimed)
     if not s.m.owner then fit(s) end -- META was lost
   end
+  index(name, lease.left + MEMORY)
   return { 'done', lease.left }
 end
 
@@ -88,7 +89,7 @@ function operations.release(s, token, attempt, fence, text)
 end
 
 -- Stores how the run ended, and turns it into a detached holder whose lease ends in ms.
-function operations.detach(s, token, slot, fence, text, ms, owner)
+function operations.detach(s, token, slot, fence, text, ms, owner, name)
   local lease = find_slot(s, token, slot)
   if not lease then return { 'lost' } end
   if is_revoked(s, lease) then return operations.release(s, token, FINISHED, fence, text) end
@@ -102,6 +103,7 @@ function operations.detach(s, token, slot, fence, text, ms, owner)
   else
     redis.call('hset', META, 'token', token, 'attempt', FINISHED, 'owner', claim(token, lease.left, owner))
   end
+  index(name, lease.left + MEMORY)
   redis.call('del', WITNESS)
   announce('detached:' .. token)
   return { 'done' }
