@@ -12,10 +12,13 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/google/uuid"
+
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/backend/internal/damage"
 	"github.com/dlock/dlock/backend/record"
+	"github.com/dlock/dlock/internal/stored"
 )
 
 // listers is the number of requests at the same time. S3 cannot read several objects with one request.
@@ -100,14 +103,17 @@ func repeat(ctx context.Context, send func() error) error {
 	}
 }
 
-// listKeys returns the keys of all documents, with their names as far as the keys tell them.
+// listKeys returns the keys of all documents that aren't forgotten, with their names as far as the keys tell them.
 func (b *Backend) listKeys(ctx context.Context) (map[string]string, error) {
 	names := map[string]string{}
 	query := url.Values{"list-type": {"2"}, "prefix": {b.dir()}, "delimiter": {"/"}}
 	for {
 		var page struct {
-			Keys []string `xml:"Contents>Key"`
-			Next string   `xml:"NextContinuationToken"`
+			Contents []struct {
+				Key  string
+				Size int64
+			}
+			Next string `xml:"NextContinuationToken"`
 		}
 		err := repeat(ctx, func() error {
 			a, err := b.send(ctx, request{method: http.MethodGet, query: query})
@@ -119,12 +125,12 @@ func (b *Backend) listKeys(ctx context.Context) (map[string]string, error) {
 		if err != nil {
 			return nil, err
 		}
-		for _, key := range page.Keys {
-			file, _ := backend.Unescape(strings.TrimPrefix(key, b.dir()))
-			if lock, ok := strings.CutSuffix(file, suffix); ok {
-				names[key] = lock
-			} else if lock, ok := strings.CutSuffix(file, periodSuffix); ok {
-				names[key] = record.PeriodName(lock)
+		for _, o := range page.Contents {
+			file, _ := backend.Unescape(strings.TrimPrefix(o.Key, b.dir()))
+			if lock, ok := strings.CutSuffix(file, suffix); ok && !isForgotten(lock, o.Size) {
+				names[o.Key] = lock
+			} else if lock, ok := strings.CutSuffix(file, periodSuffix); ok && o.Size != objectSize(lock, "") {
+				names[o.Key] = record.PeriodName(lock)
 			}
 		}
 		if page.Next == "" {
@@ -132,4 +138,17 @@ func (b *Backend) listKeys(ctx context.Context) (map[string]string, error) {
 		}
 		query.Set("continuation-token", page.Next)
 	}
+}
+
+// isForgotten recognizes what Forget leaves of a lock by its size, which saves every check a paid request. That's an object
+// without a record, or with only a recent fencing token. A holder, a waiter or a last run makes it larger.
+func isForgotten(lock string, size int64) bool {
+	const onlyFence = `{"fence":1000000000000000,"forgotten":true,"version":1}`
+	return size == objectSize(lock, "") || size == objectSize(lock, onlyFence)
+}
+
+func objectSize(lock, recordJSON string) int64 {
+	o := object{Name: lock, Version: uuid.Nil.String(), Format: objectFormat, Record: []byte(recordJSON)}
+	text, _ := stored.Marshal(o, "") // fails only for invalid JSON
+	return int64(len(text))
 }

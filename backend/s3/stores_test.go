@@ -95,7 +95,7 @@ func (s *quirkyStore) list(w io.Writer, first string) {
 			fmt.Fprintf(w, "<NextContinuationToken>%s</NextContinuationToken>", key)
 			break
 		}
-		fmt.Fprintf(w, "<Contents><Key>%s</Key></Contents>", key)
+		fmt.Fprintf(w, "<Contents><Key>%s</Key><Size>%d</Size></Contents>", key, len(s.objects[key]))
 	}
 	fmt.Fprint(w, "</ListBucketResult>")
 }
@@ -213,6 +213,29 @@ func TestForgetDeletesOnlyUnderACondition(t *testing.T) {
 		if object, _ := s.look(); err != nil || (object == "") != deleted || strings.Contains(object, "record") {
 			t.Errorf("%q: %q is left, %v", quirk, object, err)
 		}
+	}
+}
+
+func TestListReadsNoForgottenObject(t *testing.T) {
+	t.Parallel()
+	s, address := startQuirky(t, "denies DELETE", "j.lock", `{"name":"j","record":{"fence":5,"last":{"start":5}}}`)
+	b := open(t, address)
+	const justUsed = `pr/<7> & "größe"` // its fencing token has to stay
+	backendtest.MustRelease(t, backendtest.MustAcquire(t, b, lock(justUsed)))
+	for _, name := range []string{"j", justUsed} {
+		_, err := b.SwapPeriod(t.Context(), name, backend.PeriodRecord{}, []byte("{}"), time.Hour)
+		if err := errors.Join(err, b.Forget(t.Context(), name)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	_, before := s.look()
+	list, err := b.Inspect(t.Context())
+	if _, after := s.look(); err != nil || len(list) > 0 || after-before != 1 {
+		t.Errorf("%d requests have listed %+v, %v; want one request", after-before, list, err)
+	}
+	backendtest.MustAcquire(t, b, lock(justUsed))
+	if list, err := b.Inspect(t.Context()); err != nil || len(list) != 1 {
+		t.Errorf("after a new start: %+v, %v", list, err)
 	}
 }
 
