@@ -182,6 +182,26 @@ func TestReportAsJSON(t *testing.T) {
 	}
 }
 
+func TestTwoSettingsOfOneServer(t *testing.T) {
+	var r Report
+	for _, url := range []string{"redis://a", "redis://b", "redis://a"} {
+		r.Services = append(r.Services, &Result{Service: url, Crash: &Crashed{Next: newLatency()}})
+	}
+	var text, page strings.Builder
+	if err := errors.Join(r.WriteText(&text), r.WriteHTML(&page, "")); err != nil {
+		t.Fatal(err)
+	}
+	for _, shown := range []string{text.String(), page.String()} {
+		// Each label appears in the table and in the verdict.
+		if strings.Count(shown, "redis://a #1") != 2 || strings.Count(shown, "redis://a #2") != 2 || strings.Contains(shown, "redis://b #") {
+			t.Errorf("want numbers for redis://a alone:\n%s", shown)
+		}
+	}
+	if data, err := json.Marshal(r); err != nil || strings.Count(string(data), `"service":"redis://a"`) != 2 {
+		t.Errorf("JSON must have the plain URL: %s, %v", data, err)
+	}
+}
+
 func TestFairness(t *testing.T) {
 	for _, c := range []struct {
 		turns []int

@@ -65,7 +65,7 @@ func (r Report) WriteHTML(out io.Writer, heading string) error {
 		if !s.Safe() {
 			class += " bad"
 		}
-		fmt.Fprintf(&page, "<p class=\"%s\"><b>%s</b> %s</p>\n", class, html.EscapeString(s.Service), html.EscapeString(s.Verdict()))
+		fmt.Fprintf(&page, "<p class=\"%s\"><b>%s</b> %s</p>\n", class, html.EscapeString(r.label(s)), html.EscapeString(s.Verdict()))
 	}
 	fmt.Fprintf(&page, "<p class=\"about\">An overlap means that two clients held the lock at the same time.<br>\n%s</p>\n", html.EscapeString(heading))
 	for _, t := range r.tables() {

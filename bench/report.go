@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -240,6 +241,15 @@ func (r Report) MarshalJSON() ([]byte, error) {
 	}{report(r), results})
 }
 
+// label names a result for people. Addresses omit most settings, so results that share one are numbered in order.
+func (r Report) label(s *Result) string {
+	same := slices.DeleteFunc(slices.Clone(r.Services), func(other *Result) bool { return other.Service != s.Service })
+	if len(same) == 1 {
+		return s.Service
+	}
+	return fmt.Sprintf("%s #%d", s.Service, slices.Index(same, s)+1)
+}
+
 // WriteText prints the tables, and ends with the verdict on each service.
 func (r Report) WriteText(out io.Writer) error {
 	for _, t := range r.tables() {
@@ -252,9 +262,9 @@ func (r Report) WriteText(out io.Writer) error {
 	}
 	for _, s := range r.Services {
 		for _, left := range s.Left {
-			fmt.Fprintf(out, "%s: could not remove %s\n", s.Service, left)
+			fmt.Fprintf(out, "%s: could not remove %s\n", r.label(s), left)
 		}
-		if _, err := fmt.Fprintf(out, "%s: %s\n", s.Service, s.Verdict()); err != nil {
+		if _, err := fmt.Fprintf(out, "%s: %s\n", r.label(s), s.Verdict()); err != nil {
 			return err
 		}
 	}

@@ -71,7 +71,6 @@ func Columns() []Column {
 		{"TURNS", "how often a waiting client got the lock from the one before"},
 		{"RUNS/S", "dlock run processes that finished per second"},
 		{"VS FLOCK", "P50 divided by that of flock(1), if flock is installed"},
-		{"TTL", "lease of the killed run; its guard normally releases it sooner"},
 		{"KILLS", "how often a dlock run was killed"},
 		{"P50, P90, P99", "50, 90 and 99 % of all cases took at most this long"},
 		{"MAX", "the longest case"},
@@ -96,30 +95,31 @@ func (r Report) tables() []table {
 	}
 	crash := table{
 		title: "Crash: dlock run is killed. Time until the next client has the lock",
-		head:  []string{"SERVICE", "TTL", "KILLS", "P50", "MAX"},
+		head:  []string{"SERVICE", "KILLS", "P50", "MAX"},
 	}
 	flock := r.flock()
 	if flock != nil {
 		processes.head = append(processes.head, "VS FLOCK")
 	}
 	for _, s := range r.Services {
+		service := r.label(s)
 		for _, l := range s.Uncontended {
-			uncontended.add(s.Service, l.Pair, fmt.Sprint(l.Clients), figure(l.Rate()))
+			uncontended.add(service, l.Pair, fmt.Sprint(l.Clients), figure(l.Rate()))
 		}
 		if n := len(s.Uncontended); n > 0 {
-			uncontended.draw(clients(s, s.Uncontended[n-1].Clients), s.Uncontended[n-1].Pair)
+			uncontended.draw(clients(service, s.Uncontended[n-1].Clients), s.Uncontended[n-1].Pair)
 		}
 		if c := s.Contention; c != nil {
-			contention.add(s.Service, c.HandOver, fmt.Sprint(c.HandOver.Count()))
+			contention.add(service, c.HandOver, fmt.Sprint(c.HandOver.Count()))
 			row := &contention.rows[len(contention.rows)-1]
 			*row = append(*row, fmt.Sprintf("%.3f", c.Fairness()), fmt.Sprintf("%.2f", c.Drain(time.Duration(r.Hold))), figure(c.Cost()))
-			contention.draw(clients(s, r.Clients), c.HandOver)
+			contention.draw(clients(service, r.Clients), c.HandOver)
 		}
 		if p := s.Processes; p != nil {
-			processes.add(s.Service, p.Alone, "1", figure(p.AloneRate()))
-			processes.draw(clients(s, 1), p.Alone)
-			processes.add(s.Service, p.Together, fmt.Sprint(p.Clients), figure(p.Rate()))
-			processes.draw(clients(s, p.Clients), p.Together)
+			processes.add(service, p.Alone, "1", figure(p.AloneRate()))
+			processes.draw(clients(service, 1), p.Alone)
+			processes.add(service, p.Together, fmt.Sprint(p.Clients), figure(p.Rate()))
+			processes.draw(clients(service, p.Clients), p.Together)
 			if flock != nil {
 				last := processes.rows[len(processes.rows)-2:]
 				last[0] = append(last[0], ratio(p.Alone, flock.Alone))
@@ -128,9 +128,9 @@ func (r Report) tables() []table {
 		}
 		if c := s.Crash; c != nil {
 			crash.rows = append(crash.rows, []string{
-				s.Service, time.Duration(c.TTL).String(), fmt.Sprint(c.Next.Count()), millis(c.Next.At(50)), millis(c.Next.Max()),
+				service, fmt.Sprint(c.Next.Count()), millis(c.Next.At(50)), millis(c.Next.Max()),
 			})
-			crash.draw(s.Service, c.Next)
+			crash.draw(service, c.Next)
 		}
 	}
 	return slices.DeleteFunc([]table{uncontended, contention, processes, crash}, func(t table) bool { return len(t.rows) == 0 })
@@ -166,11 +166,11 @@ func (t *table) draw(label string, l *Latency) {
 }
 
 // clients labels a row of a chart.
-func clients(s *Result, n int) string {
+func clients(service string, n int) string {
 	if n == 1 {
-		return "1 client, " + s.Service
+		return "1 client, " + service
 	}
-	return fmt.Sprintf("%d clients, %s", n, s.Service)
+	return fmt.Sprintf("%d clients, %s", n, service)
 }
 
 // millis prints three digits, always in milliseconds: figures in one unit are easy to compare.

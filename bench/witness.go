@@ -120,7 +120,7 @@ func (s *Result) handOverTimes() (when []string) {
 		when = append(when, "in "+roughly(c.HandOver.At(50)))
 	}
 	if c := s.Crash; c != nil && c.Next.Count() > 0 {
-		when = append(when, fmt.Sprintf("in %s if dlock is killed but its host stays up (TTL %v)", roughly(c.Next.At(50)), time.Duration(c.TTL)))
+		when = append(when, fmt.Sprintf("in %s if dlock is killed but its host stays up", roughly(c.Next.At(50))))
 	}
 	return when
 }
