@@ -3,9 +3,7 @@ package cmd
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"io"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -131,7 +129,7 @@ func (r *cronRun) validate(flags flagSet) (run lint.Run) {
 	run.NameAfterDash = o.afterDash
 	run.BashRedirection = hasBashRedirection(o.shellText)
 	run.AllowsBackground = o.background == "ignore" || r.lacks("background", "survivors")
-	run.Place, run.PerUser = r.place(a.settings)
+	r.setPlace(&run, a.settings)
 	run.Periodic = o.oncePer.set()
 	run.RetryFailed = o.oncePer.options.RetryFailed
 	run.Quiet = a.ui.Quiet
@@ -189,28 +187,6 @@ func (r *cronCall) checkService(s settings) error {
 	}
 	_, err := s.complete(target.Target{Path: s.path()})
 	return err
-}
-
-// place returns lint.Run.Place and PerUser.
-func (r *cronRun) place(s settings) (place string, perUser bool) {
-	if !r.knows("backend") || !r.knows("backend-file") || !r.knows("namespace") {
-		return "", false
-	}
-	service, namespace := s.lookup("backend"), s.lookup("namespace")
-	perUser = dependsOnUser(service.value, r.variables)
-	if file := s.lookup("backend-file"); file.by > service.by {
-		if !filepath.IsAbs(file.value) || target.IsDescriptor(file.value) { // it depends on a cd or a redirection
-			return "", false
-		}
-		service, perUser = file, false
-	}
-	if strings.HasPrefix(service.value, "postgres") { // these fill the gaps of its URL
-		for _, name := range []string{"PGHOST", "PGPORT", "PGDATABASE", "PGSERVICE"} {
-			value, _ := r.variables(name)
-			service.value += " " + value
-		}
-	}
-	return fmt.Sprintf("%q %q %t", withoutConsulNode(service.value), namespace.value, namespace.by == notGiven), perUser
 }
 
 // rejection is the problem of a line that dlock refuses for this reason.

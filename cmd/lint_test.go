@@ -121,6 +121,14 @@ AT2 DAILY j -- 'my jobs/a=b' => 1 job
 @hourly export DLOCK_QUIET=1; DAILY j -- job => warning: j: cron starts
 DLOCK_QUIET=1⏎@hourly bash -c "DAILY j -- job" => warning: j: cron starts
 AT2 PGDATABASE=a DAILY -b postgres:// j -- a⏎AT2 PGDATABASE=b DAILY -b postgres:// j -- b => 2 jobs
+AT2 PGDATABASE=a DAILY -b postgres://db/locks j -- a⏎AT2 PGDATABASE=b DAILY -b postgres://db/locks j -- b => unless PGDATABASE
+AT2 PGUSER=a DAILY -b postgres://db j -- a⏎AT2 PGUSER=b DAILY -b postgres://db j -- b => warning: j: tab:1 has the same lock name
+AT2 PGUSER=a DAILY -b postgres://db j -- a⏎AT2 PGUSER=a DAILY -b postgres://db j -- b => error: j: tab:1 has the same lock name
+AT2 PGUSER=$(a) DAILY -b postgres://db j -- a⏎AT2 PGUSER=$(b) DAILY -b postgres://db j -- b => unless PGUSER
+AT2 PGUSER=a DAILY -b redis://db j -- a⏎AT2 PGUSER=b DAILY -b redis://db j -- b => error: j: tab:1 has the same lock name
+AT2 DAILY -b consul:// j -- a⏎CONSUL_HTTP_ADDR=b⏎AT2 DAILY -b consul:// j -- b => unless CONSUL_HTTP_ADDR
+AT2 HOME=/a DAILY -b k8s:/// j -- a⏎AT2 HOME=/b DAILY -b k8s:/// j -- b => unless HOME
+DLOCK_BACKEND_FILE=/url⏎AT2 AWS_PROFILE=a DAILY j -- a⏎AT2 DAILY j -- b => unless AWS_PROFILE
 AT2 DAILY j -- job && => error: the line has a shell syntax error
 AT2 DAILY j -- job $((a b)) => warning: the line may have
 AT2 DAILY j -- diff <(a) <(b) => error: the line uses bash syntax

@@ -28,8 +28,7 @@ func dependsOnUser(raw string, v lint.Variables) bool {
 	}
 	switch scheme := backend.SchemeOf(address); {
 	case strings.HasPrefix(scheme, "postgres"):
-		_, afterScheme, _ := strings.Cut(address, "://")
-		server, database, _ := strings.Cut(afterScheme, "/")
+		server, database := splitAddress(address)
 		namesRole := strings.IndexAny(server, ":@") > 0 && strings.Contains(server, "@") // the default database is named after it
 		namesDatabase := namesRole || database+setting("dbname", "PGDATABASE")+setting("user", "PGUSER") != ""
 		return !namesDatabase || setting("service", "PGSERVICE") != ""
