@@ -1,4 +1,4 @@
-//go:build testall
+//go:build full
 
 package testscripts
 
@@ -21,9 +21,6 @@ import (
 // ahead. Each period must have one run, also if the host that runs the job crashes. Only "make full" runs it, since it
 // compiles Go's standard library with another clock.
 func TestOncePerWithDifferentClocks(t *testing.T) {
-	if !long {
-		return
-	}
 	t.Parallel()
 	program := buildWithClock(t)
 	for name, start := range map[string]func(testing.TB) place{"redis": redisDatabase, "postgres": postgresDatabase, "zookeeper": zooKeeperChroot} {
