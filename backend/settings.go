@@ -5,7 +5,8 @@ type Settings struct {
 	Namespace    string // prefix of all lock names
 	NamespaceSet bool   // false: the service uses its default
 
-	// Reread returns the URL again, since the file that contains it may have a new password.
+	// Reread returns the URL again, since the file that contains it may have a new password. If it's nil, the
+	// service still reads its TLS files again.
 	Reread func() (string, error)
 
 	Alert  func(msg string) // prints a warning even without a terminal, such as that other hosts may use another lock; may be nil

@@ -65,6 +65,9 @@ func New(opts Options) *Backend {
 	}
 	b := &Backend{opts: opts, limiter: httpclient.NewLimiter(opts.address(), mostRequests)}
 	b.reloader.Read, b.reloader.Address, b.reloader.Warn = opts.Reload, func(o Options) string { return o.address() }, opts.Warn
+	if opts.Reload == nil { // certificates are renewed all the same
+		b.reloader.Read = func() (Options, error) { return opts, nil }
+	}
 	return b
 }
 
@@ -77,7 +80,7 @@ func (b *Backend) Limits() backend.Limits {
 func (b *Backend) Close() error {
 	b.calls.Close()
 	if c, err := b.client(); err == nil {
-		c.connections.CloseIdleConnections()
+		c.transport.Load().CloseIdleConnections()
 	}
 	return nil
 }

@@ -18,6 +18,7 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/internal/pending"
+	"github.com/dlock/dlock/backend/internal/reread"
 	"github.com/dlock/dlock/backend/internal/watches"
 	"github.com/dlock/dlock/backend/record"
 	"github.com/dlock/dlock/internal/httpclient"
@@ -51,7 +52,7 @@ func Open(raw string, s backend.Settings) (backend.Backend, error) {
 	if err != nil {
 		return nil, err
 	}
-	opts.Namespace, opts.Warn, opts.Reload = s.NamespaceBelow(opts.Prefix), s.Warn, backend.Reload(s, ParseURL)
+	opts.Namespace, opts.Warn, opts.Reload = s.NamespaceBelow(opts.Prefix), s.Warn, reread.URLOrCertificates(s, raw, ParseURL)
 	return New(opts), nil
 }
 

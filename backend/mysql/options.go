@@ -70,11 +70,18 @@ var schemes = []backend.Scheme{{
 
 // Open returns the Backend for a URL.
 func Open(raw string, s backend.Settings) (backend.Backend, error) {
-	opts, err := ParseURL(raw)
+	a, file, err := readSettings(raw)
+	if err != nil {
+		return nil, err
+	}
+	opts, err := newOptions(raw, a, file)
 	if err != nil {
 		return nil, err
 	}
 	opts.Namespace, opts.Warn, opts.alert, opts.Reload = s.NamespaceOr("dlock"), s.Warn, s.Alert, backend.Reload(s, ParseURL)
+	if opts.Reload == nil { // certificates are renewed all the same
+		opts.Reload = func() (Options, error) { return newOptions(raw, a, file) }
+	}
 	b := New(opts)
 	for _, doubt := range opts.doubts {
 		b.opts.alert(doubt)
@@ -84,14 +91,28 @@ func Open(raw string, s backend.Settings) (backend.Backend, error) {
 
 // ParseURL parses a backend URL. docs/backends/mysql.md describes them. Errors are ErrInvalid.
 func ParseURL(raw string) (Options, error) {
-	a, err := backend.ParseAddress(raw, schemes)
+	a, file, err := readSettings(raw)
 	if err != nil {
 		return Options{}, err
 	}
+	return newOptions(raw, a, file)
+}
+
+// readSettings parses a URL, and reads the option file that it names.
+func readSettings(raw string) (backend.Address, optionFile, error) {
+	a, err := backend.ParseAddress(raw, schemes)
+	if err != nil {
+		return a, optionFile{}, err
+	}
 	file, err := readOptionFile(a.Options["defaults-file"])
 	if err != nil {
-		return Options{}, backend.InvalidURL("?defaults-file: %v", err)
+		return a, file, backend.InvalidURL("?defaults-file: %v", err)
 	}
+	return a, file, nil
+}
+
+// newOptions combines a URL with its option file. It only reads the TLS files.
+func newOptions(raw string, a backend.Address, file optionFile) (Options, error) {
 	user, password := cmp.Or(a.User, a.Options["user"]), cmp.Or(a.Password, a.Options["password"])
 	o := Options{
 		Username: cmp.Or(user, file.values["user"]), Password: cmp.Or(password, file.values["password"]),

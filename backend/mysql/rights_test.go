@@ -4,6 +4,7 @@ package mysql
 
 import (
 	"errors"
+	"os"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
@@ -137,18 +138,30 @@ func TestCertificateChanges(t *testing.T) {
 	daemon.Certificate(t, cert, key)
 	server := mysqltest.Start(t, "--ssl-cert="+cert, "--ssl-key="+key)
 	r := relay.New(t, server.Addr())
-	read := func() (Options, error) { return ParseURL(through(r.Addr(), "server-name=localhost&ca="+cert)) }
-	opts, err := read()
+	optionFile := filepath.Join(dir, "my.cnf")
+	if err := os.WriteFile(optionFile, []byte("[client]\nssl-ca="+cert+"\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	url := through(r.Addr(), "server-name=localhost&ca="+cert)
+	command, err := Open(url, backend.Settings{Reread: func() (string, error) { return url, nil }})
 	if err != nil {
 		t.Fatal(err)
 	}
-	opts.Reload = read
-	b := New(opts)
-	defer b.Close()
-	holder := keep(t, b, leaseOf("j", backendtest.Exclusive, 15*time.Second))
+	defer command.Close()
+	program, err := Open(through(r.Addr(), "defaults-file="+optionFile), backend.Settings{})
+	if err := errors.Join(err, os.Remove(optionFile)); err != nil { // a Go program only reads the TLS files again
+		t.Fatal(err)
+	}
+	defer program.Close()
+	holds := []backend.Hold{backendtest.MustAcquire(t, command, exclusive("j")), backendtest.MustAcquire(t, program, exclusive("k"))}
 	daemon.Certificate(t, cert, key)
 	server.Do("FLUSH SSL")
 	r.Cut()
-	holder.renews(t)
-	holder.release(t)
+	for _, h := range holds {
+		backendtest.Eventually(t, "a renewal", func() bool {
+			_, err := h.Renew(t.Context())
+			return err == nil
+		})
+		backendtest.MustRelease(t, h)
+	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/internal/rediscommon"
+	"github.com/dlock/dlock/backend/internal/reread"
 )
 
 // Options say where the Redis servers are, and how to use them.
@@ -83,7 +84,7 @@ func Open(raw string, s backend.Settings) (backend.Backend, error) {
 	if err != nil {
 		return nil, err
 	}
-	opts.Namespace, opts.Warn, opts.Reload = s.NamespaceOr("dlock"), s.Warn, backend.Reload(s, ParseURL)
+	opts.Namespace, opts.Warn, opts.Reload = s.NamespaceOr("dlock"), s.Warn, reread.URLOrCertificates(s, raw, ParseURL)
 	rediscommon.WarnOfDatabases(raw, schemes, s)
 	return New(opts), nil
 }

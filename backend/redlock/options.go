@@ -6,6 +6,7 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/internal/rediscommon"
+	"github.com/dlock/dlock/backend/internal/reread"
 	"github.com/dlock/dlock/backend/redis"
 )
 
@@ -48,7 +49,7 @@ func Open(raw string, s backend.Settings) (backend.Backend, error) {
 		return nil, err
 	}
 	opts.Namespace, opts.Warn, opts.Detail = s.NamespaceOr("dlock"), s.Warn, s.Detail
-	opts.Reload = backend.Reload(s, ParseURL)
+	opts.Reload = reread.URLOrCertificates(s, raw, ParseURL)
 	rediscommon.WarnOfDatabases(raw, schemes, s)
 	return New(opts), nil
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/backend/internal/reread"
 )
 
 // Recipe says which other programs dlock shares its locks with.
@@ -52,7 +53,7 @@ func Open(raw string, s backend.Settings) (backend.Backend, error) {
 	if err != nil {
 		return nil, err
 	}
-	opts.Namespace, opts.Warn, opts.Reload = s.NamespaceBelow(opts.Chroot), s.Warn, backend.Reload(s, ParseURL)
+	opts.Namespace, opts.Warn, opts.Reload = s.NamespaceBelow(opts.Chroot), s.Warn, reread.URLOrCertificates(s, raw, ParseURL)
 	for _, c := range opts.checkPath() {
 		if s.Alert != nil {
 			s.Alert(c.Text + "; " + c.Hint)
