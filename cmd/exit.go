@@ -184,6 +184,8 @@ func (a *app) explain(lock string, err error) *exitError {
 		e.code = exitDenied
 	case a.settings.path() != "" && errors.Is(err, backend.ErrUnavailable):
 		e.code = exitUnavailable
+	case errors.Is(err, backend.ErrDenied) && errors.Is(err, fs.ErrPermission) && lock != "": // other locks' files may be fine
+		e.code, e.hint = exitDenied, "for details: "+a.settings.suggest("doctor", lock)
 	case errors.Is(err, backend.ErrDenied):
 		e.code, e.hint = exitDenied, "for details: "+a.settings.suggest("doctor")
 	case errors.As(err, &slots):

@@ -24,7 +24,7 @@ type dir struct {
 func openDir(path string, network bool) (*dir, error) {
 	fd, err := unix.Open(path, unix.O_RDONLY|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
 	if err != nil {
-		return nil, failed("lock directory", &fs.PathError{Op: "open", Path: path, Err: err})
+		return nil, failed("lock directory", withOwner(path, &fs.PathError{Op: "open", Path: path, Err: err}))
 	}
 	d, err := newDir(fd, path)
 	if err != nil {

@@ -3,6 +3,7 @@ package file
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io/fs"
 	"slices"
 	"strings"
@@ -31,12 +32,29 @@ const (
 
 // legacyRecord is the content of record.json.
 type legacyRecord struct {
-	Version   int             `json:"version"`
-	Name      string          `json:"name"`
-	Namespace string          `json:"namespace,omitempty"`
-	Boot      string          `json:"boot"`
-	Fence     uint64          `json:"fence"`
-	Holders   []record.Holder `json:"holders,omitempty"`
+	Version   int           `json:"version"`
+	Name      string        `json:"name"`
+	Namespace string        `json:"namespace,omitempty"`
+	Boot      string        `json:"boot"`
+	Fence     uint64        `json:"fence"`
+	Holders   legacyHolders `json:"holders,omitempty"`
+}
+
+type legacyHolders []record.Holder
+
+// maxLegacyHolders is more real holders than fit into maxRecord bytes.
+const maxLegacyHolders = 1 << 16
+
+var errTooManyHolders = fmt.Errorf("%s lists more than %d holders, so dlock didn't write it; "+hintElsewhere, legacyRecordName, maxLegacyHolders)
+
+// UnmarshalJSON counts first, because an empty holder takes a hundred times as much memory as text.
+func (h *legacyHolders) UnmarshalJSON(data []byte) error {
+	var count []struct{}
+	_ = json.Unmarshal(data, &count) // the second pass reports any error
+	if len(count) > maxLegacyHolders {
+		return errTooManyHolders
+	}
+	return json.Unmarshal(data, (*[]record.Holder)(h))
 }
 
 // used reports whether the first release has used the lock.
@@ -67,9 +85,13 @@ func parseLegacy(data []byte) (r legacyRecord, err error) {
 	if string(data) == legacyBarrier {
 		return legacyRecord{Version: legacyClosed}, nil
 	}
+	var head struct{ Version int }
+	if json.Unmarshal(data, &head) == nil && head.Version > legacyClosed {
+		return legacyRecord{}, backend.NewerFormat(legacyRecordName, head.Version, legacyClosed)
+	}
 	switch err := json.Unmarshal(data, &r); {
-	case r.Version > legacyClosed:
-		return legacyRecord{}, backend.NewerFormat(legacyRecordName, r.Version, legacyClosed)
+	case errors.Is(err, errTooManyHolders):
+		return legacyRecord{}, failed("state of the lock", err)
 	case err != nil, r.Version < legacyOpen, !r.used(), slices.ContainsFunc(r.Holders, impossible):
 		return legacyRecord{}, nil
 	}

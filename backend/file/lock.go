@@ -87,8 +87,9 @@ func (b *Backend) openLock(name string, create bool) (*lock, error) {
 // createDir creates the directory of all locks. It says so if the user has named the directory: with a typo in the
 // name, two jobs could run at once.
 func (b *Backend) createDir() (*dir, error) {
+	createForUser(b.opts.Dir)
 	if err := os.MkdirAll(b.opts.Dir, cmp.Or(b.opts.Perm, 0o700)); err != nil {
-		return nil, failed("lock directory", err)
+		return nil, failed("lock directory", withOwner(b.opts.Dir, err))
 	}
 	if b.opts.Note != nil {
 		b.opts.Note("created the lock directory " + b.opts.Dir)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/internal/advice"
+	"github.com/dlock/dlock/internal/passwd"
 )
 
 // checkFile returns an error if the open file is not a regular file, or may be a trap of another user.
@@ -48,10 +49,13 @@ func foreignFile(path string, uid uint32) error {
 func (d *dir) explain(name string, err error) error {
 	path := d.Name() + "/" + name
 	var st unix.Stat_t
-	if d.sticky && errors.Is(err, unix.EACCES) && unix.Fstatat(d.fd(), name, &st, unix.AT_SYMLINK_NOFOLLOW) == nil {
+	switch {
+	case !errors.Is(err, unix.EACCES) || unix.Fstatat(d.fd(), name, &st, unix.AT_SYMLINK_NOFOLLOW) != nil:
+		return withOwner(d.Name(), describe(path, err))
+	case d.sticky:
 		return foreignFile(path, st.Uid)
 	}
-	return describe(path, err)
+	return fmt.Errorf("%w; it belongs to %s. %s", describe(path, err), passwd.Describe(st.Uid), accessRemedy(path, st.Uid))
 }
 
 // hintElsewhere is the advice if something else has the name of a lock file.

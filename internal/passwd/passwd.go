@@ -4,6 +4,7 @@ package passwd
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"os/exec"
 	"os/user"
@@ -40,15 +41,44 @@ func Getent(ctx context.Context, uid int) Account {
 	return find(string(entries), uid)
 }
 
-// find returns the first account with this ID in the lines of passwd(5). It skips comments and references to NIS.
+// find returns the first account with this ID.
 func find(entries string, uid int) Account {
-	for line := range strings.Lines(entries) {
-		fields := strings.Split(strings.TrimSpace(line), ":")
-		if len(fields) >= 6 && fields[2] == strconv.Itoa(uid) && strings.IndexAny(fields[0], "#+-") != 0 {
-			return Account{Name: fields[0], Home: fields[5]}
-		}
+	if fields := findEntry(entries, uidField, strconv.Itoa(uid)); fields != nil {
+		return Account{Name: fields[0], Home: fields[homeField]}
 	}
 	return Account{}
+}
+
+const uidField, gidField, homeField = 2, 3, 5
+
+// findEntry returns the fields of the first line of passwd(5) with this value, or nil. It skips comments and references to NIS.
+func findEntry(entries string, field int, value string) []string {
+	for line := range strings.Lines(entries) {
+		fields := strings.Split(strings.TrimSpace(line), ":")
+		if len(fields) > homeField && fields[field] == value && strings.IndexAny(fields[0], "#+-") != 0 {
+			return fields
+		}
+	}
+	return nil
+}
+
+// WithHome returns the IDs of the first account in /etc/passwd that has this home directory.
+func WithHome(home string) (uid, gid int, found bool) {
+	entries, _ := os.ReadFile("/etc/passwd") // a container may have none
+	fields := findEntry(string(entries), homeField, home)
+	if fields == nil {
+		return 0, 0, false
+	}
+	_, err := fmt.Sscan(fields[uidField]+" "+fields[gidField], &uid, &gid)
+	return uid, gid, err == nil
+}
+
+// Describe names a user in a message.
+func Describe(uid uint32) string {
+	if name := Local(int(uid)).Name; name != "" {
+		return fmt.Sprintf("%s (user id %d)", name, uid)
+	}
+	return fmt.Sprintf("user id %d", uid)
 }
 
 // LoginName returns the default user name for a database, or "" if this account has no name. USER comes before getent,

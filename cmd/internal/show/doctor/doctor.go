@@ -61,7 +61,7 @@ func Examine(ctx context.Context, b backend.Backend, o Options) []backend.Check 
 			if works {
 				check = d.afterTrial(check)
 			}
-			d.add(check)
+			d.add(d.forLockFiles(ctx, check))
 		}
 	}
 	if works {
