@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dlock/dlock/internal/homefile"
 	"github.com/dlock/dlock/internal/limited"
 	"github.com/dlock/dlock/internal/workdir"
 )
@@ -83,8 +84,12 @@ var (
 func (o Options) fromKubeconfig() (*cluster, error) {
 	files, named := []string{o.Kubeconfig}, os.Getenv("KUBECONFIG")
 	if o.Kubeconfig == "" {
-		home, _ := os.UserHomeDir()
-		files = filepath.SplitList(cmp.Or(named, filepath.Join(home, ".kube", "config")))
+		files = filepath.SplitList(cmp.Or(named, homefile.Path(".kube/config")))
+	}
+	read := func(file string) ([]byte, error) { return limited.ReadText(file, limited.ConfigFile) }
+	note := ""
+	if o.Kubeconfig+named == "" && !homefile.HasHome() {
+		read, note = homefile.Read, homefile.Note(".kube")
 	}
 	var all kubeconfig // the first entry of a name counts
 	var alerts []string
@@ -92,7 +97,7 @@ func (o Options) fromKubeconfig() (*cluster, error) {
 		if _, err := os.Stat(workdir.Resolve(file)); err != nil && o.Kubeconfig == "" && (named == "" || errors.Is(err, os.ErrNotExist)) {
 			continue // HOME may be that of another user
 		}
-		text, err := limited.ReadText(file, limited.ConfigFile)
+		text, err := read(file)
 		if err != nil {
 			return nil, err
 		}
@@ -110,7 +115,7 @@ func (o Options) fromKubeconfig() (*cluster, error) {
 	name, where := cmp.Or(o.Context, all.Current), strings.Join(files, ":")
 	chosen, err := find(all.Contexts, "context", name)
 	if err != nil && name == "" {
-		return nil, fmt.Errorf("%w: %s", errNoContext, where)
+		return nil, fmt.Errorf("%w: %s%s", errNoContext, where, note)
 	}
 	c, err := all.cluster(name)
 	if err != nil && chosen.Name != "" && chosen.Context.Cluster == "" {

@@ -26,6 +26,7 @@ import (
 	"github.com/aws/smithy-go"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/homefile"
 	"github.com/dlock/dlock/internal/httpclient"
 	"github.com/dlock/dlock/internal/limited"
 )
@@ -190,7 +191,7 @@ func (c *keyChain) explain(address string, err error) error {
 	if c.passing.Load() || ok && (strings.HasPrefix(api.ErrorCode(), "Throttling") || api.ErrorCode() == "IDPCommunicationError") {
 		return httpclient.StatusError(address, http.StatusTooManyRequests, fmt.Errorf("the source of the AWS credentials does not work: %v", err))
 	}
-	return httpclient.NoCredentials(address, fmt.Errorf("the AWS credentials are missing. Set AWS_PROFILE or AWS_ACCESS_KEY_ID (%v)", err))
+	return httpclient.NoCredentials(address, fmt.Errorf("the AWS credentials are missing. Set AWS_PROFILE or AWS_ACCESS_KEY_ID%s (%v)", homefile.Note(".aws"), err))
 }
 
 // keyClient sends the requests of the SDK.

@@ -15,6 +15,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/config"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/homefile"
 	"github.com/dlock/dlock/internal/httpclient"
 	"github.com/dlock/dlock/internal/inflight"
 	"github.com/dlock/dlock/internal/limited"
@@ -40,6 +41,8 @@ func (o Options) findObjectStore(limiter *inflight.Limiter) (*objectStore, error
 	endpoint, source := o.findEndpoint(p.SharedConfig)
 	switch {
 	case errProfile == nil:
+	case endpoint == "" && errors.Is(errProfile, homefile.ErrUntrusted): // it may name a store, and Amazon has other locks
+		return nil, errProfile
 	case o.User == "" && (!keysInVariables() || p.Profile+endpoint == ""):
 		return nil, errProfile
 	case p.Profile+endpoint == "": // the profile is meant for the job, but on other hosts it may name a store

@@ -15,6 +15,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/config"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/homefile"
 	"github.com/dlock/dlock/internal/limited"
 	"github.com/dlock/dlock/internal/workdir"
 )
@@ -45,11 +46,14 @@ func readProfile() (p profile, err error) {
 		p.SharedConfig, err = loadLeniently(name, settings, keys)
 		p.style = settings.addressingStyle(name)
 	}
+	if errors.Is(err, homefile.ErrUntrusted) {
+		return p, fmt.Errorf("%w AWS settings: %w", backend.ErrInvalid, err)
+	}
 	if missing, ok := errors.AsType[config.SharedConfigProfileNotExistError](err); ok && missing.Profile == sectionName(name) {
 		if name == "default" {
 			return p, nil
 		}
-		err = fmt.Errorf("it is neither in %s nor in %s; correct AWS_PROFILE", settings.path, keys.path)
+		err = fmt.Errorf("it is neither in %s nor in %s; correct AWS_PROFILE%s", settings.path, keys.path, homefile.Note(".aws"))
 	}
 	// If both files have a profile, the SDK mixes their keys and session tokens, and drops the second endpoint.
 	for link := &p.SharedConfig; link != nil; link = link.Source {
@@ -112,15 +116,21 @@ type awsFile struct {
 // readAWSFile reads a file in ~/.aws, or the one that a variable names instead. One that cannot be opened is empty.
 func readAWSFile(variable, name, profilePrefix string) (awsFile, error) {
 	f := awsFile{path: cmp.Or(os.Getenv(variable), "~/.aws/"+name)}
-	if rest, ok := strings.CutPrefix(f.path, "~/"); ok {
-		home, _ := os.UserHomeDir()
-		f.path = filepath.Join(home, rest)
+	var text []byte
+	var err error
+	if rest, inHome := strings.CutPrefix(f.path, "~/"); inHome {
+		f.path = homefile.Path(rest)
+		text, err = homefile.Read(rest)
+	} else {
+		text, err = limited.ReadText(f.path, limited.ConfigFile)
 	}
-	text, err := limited.ReadText(f.path, limited.ConfigFile)
-	if errors.Is(err, limited.ErrTooLarge) {
+	if errors.Is(err, limited.ErrTooLarge) || errors.Is(err, homefile.ErrUntrusted) {
 		return f, err
 	}
 	f.text = respell(string(text), profilePrefix)
+	if !homefile.HasHome() && !filepath.IsAbs(f.path) {
+		return f, nil // by the time the SDK opened it, it could be another user's
+	}
 	info, err := os.Stat(workdir.Resolve(f.path))
 	f.unchanged = err == nil && info.Size() == int64(len(text)) && bytes.Equal(f.text, text)
 	return f, nil

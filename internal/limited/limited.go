@@ -41,9 +41,13 @@ func ReadFile(path string, limit int64) ([]byte, error) {
 		return nil, err
 	}
 	defer f.Close()
+	return readOpen(f, limit)
+}
+
+func readOpen(f *os.File, limit int64) ([]byte, error) {
 	data, err := ReadAll(f, limit)
 	if errors.Is(err, ErrTooLarge) {
-		err = fmt.Errorf("%s is %w", path, err)
+		err = fmt.Errorf("%s is %w", f.Name(), err)
 	}
 	return data, err
 }
