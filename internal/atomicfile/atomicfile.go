@@ -63,10 +63,21 @@ func Stream(path string, write func(io.Writer) error) error {
 	return replace(path, 0o666, func(f *os.File) error {
 		var old unix.Stat_t
 		if unix.Lstat(path, &old) == nil && old.Mode&unix.S_IFMT == unix.S_IFREG && int(old.Uid) == os.Geteuid() {
+			keepGroup(f, old)
 			_ = f.Chmod(os.FileMode(old.Mode).Perm())
 		}
 		return write(f)
 	})
+}
+
+// keepGroup gives f the old file's group if only that lets its members read it. It avoids any other chown(2), for which
+// systemd's SystemCallFilter=~@privileged kills the process.
+func keepGroup(f *os.File, old unix.Stat_t) {
+	var now unix.Stat_t
+	needsGroup := old.Mode&(unix.S_IRGRP|unix.S_IROTH) == unix.S_IRGRP
+	if needsGroup && unix.Fstat(int(f.Fd()), &now) == nil && now.Gid != old.Gid {
+		_ = f.Chown(-1, int(old.Gid)) // only root and the group's members may
+	}
 }
 
 // WritePrivate is like Write, but only this user may read the file, and the text survives a reboot.

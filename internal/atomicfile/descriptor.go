@@ -4,10 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strconv"
+	"strings"
 
 	"golang.org/x/sys/unix"
 )
@@ -16,38 +18,76 @@ import (
 type Descriptor struct {
 	Number int
 	Own    bool // it belongs to this process
-	path   string
+
+	path      string
+	resolved  string // the path without the links that led to it
+	untrusted bool   // one of those belongs to another user
 }
 
 // maxLinks is the number of symbolic links that Linux follows.
 const maxLinks = 40
 
 // FindDescriptor returns the descriptor that path names, directly or through symbolic links. It need not be open.
+//
+// Another user's link only counts if it leads to a stream, such as a container's output. Otherwise that user could have root
+// write into any file that they can open for reading.
 func FindDescriptor(path string) (Descriptor, bool) {
+	d, found := followLinks(path)
+	if info, err := os.Stat(path); found && err == nil && d.isTrap(info) {
+		return Descriptor{}, false
+	}
+	return d, found
+}
+
+// isTrap reports whether the path has led to a file that another user may have chosen.
+func (d Descriptor) isTrap(target fs.FileInfo) bool {
+	if target.Mode()&(fs.ModeNamedPipe|fs.ModeCharDevice|fs.ModeSocket) != 0 {
+		return false
+	}
+	expected, _ := os.Stat(d.resolved) // nil equals no file
+	return d.untrusted || (!d.Own && !os.SameFile(target, expected))
+}
+
+// followLinks is FindDescriptor, whoever owns the links.
+func followLinks(path string) (Descriptor, bool) {
 	next := path
 	if cwd, err := os.Getwd(); err == nil && !filepath.IsAbs(path) {
 		next = cwd + "/" + path
 	}
-	for range maxLinks {
-		dir, name := filepath.Split(next) // filepath.Dir would remove "link/.."
-		if resolved, err := filepath.EvalSymlinks(dir); err == nil {
-			dir = resolved
-		}
-		if number, err := strconv.ParseUint(name, 10, 31); err == nil {
-			if lists, own := listsDescriptors(filepath.Clean(dir)); lists {
-				return Descriptor{Number: int(number), Own: own, path: path}, true
+	dir, untrusted := "/", false
+	for links := 0; next != "" && links <= maxLinks; {
+		var name string
+		name, next, _ = strings.Cut(next, "/")
+		here := filepath.Join(dir, name) // dir has no links, so this is right for ".." too
+		if number, err := strconv.ParseUint(name, 10, 31); err == nil && next == "" {
+			if lists, own := listsDescriptors(dir); lists {
+				return Descriptor{Number: int(number), Own: own, path: path, resolved: here, untrusted: untrusted}, true
 			}
 		}
-		target, err := os.Readlink(next)
+		target, err := os.Readlink(here)
 		if err != nil {
-			break
+			dir = here
+			continue
 		}
-		if !filepath.IsAbs(target) {
-			target = dir + "/" + target
+		links++
+		untrusted = untrusted || !isTrustedLink(here)
+		if filepath.IsAbs(target) {
+			dir = "/"
 		}
-		next = target
+		next = target + "/" + next
 	}
 	return Descriptor{}, false
+}
+
+// isTrustedLink reports whether a link belongs to root, to this user or to the system. In a user namespace, /dev/stdout and
+// /proc/self seem to belong to nobody.
+func isTrustedLink(path string) bool {
+	if dir := filepath.Dir(path); dir == "/dev" || dir == "/proc" {
+		return true
+	}
+	var link unix.Stat_t
+	isLink := unix.Lstat(path, &link) == nil && link.Mode&unix.S_IFMT == unix.S_IFLNK
+	return isLink && (link.Uid == 0 || int(link.Uid) == os.Geteuid())
 }
 
 // listsDescriptors reports whether dir lists the descriptors of a process, and whether that is this process.
@@ -83,7 +123,7 @@ func (d Descriptor) check() error {
 
 // Create is like os.Create, except that it keeps the earlier output of a descriptor. The file is not written atomically.
 func Create(path string) (*os.File, error) {
-	d, found := FindDescriptor(path)
+	d, found := followLinks(path)
 	if !found {
 		return os.Create(path)
 	}
@@ -95,6 +135,18 @@ func Create(path string) (*os.File, error) {
 
 // open returns a file that adds to what the descriptor has received. Closing it leaves the descriptor open.
 func (d Descriptor) open() (*os.File, error) {
+	f, err := d.duplicate()
+	if err != nil {
+		return nil, err
+	}
+	if info, err := f.Stat(); err == nil && d.isTrap(info) { // the links and the descriptor may have changed since FindDescriptor
+		f.Close()
+		return nil, fmt.Errorf("%s leads through another user's link to an open file", d.path)
+	}
+	return f, nil
+}
+
+func (d Descriptor) duplicate() (*os.File, error) {
 	if !d.Own {
 		return os.OpenFile(d.path, os.O_WRONLY|os.O_APPEND|unix.O_NOCTTY, 0)
 	}
