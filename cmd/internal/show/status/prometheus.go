@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"time"
+	"unicode"
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/internal/locks/schedule"
@@ -69,8 +70,9 @@ func (r Report) WritePrometheus(out io.Writer) error {
 	head(b, "dlock_up", "1 if the lock service answered, else 0.")
 	fmt.Fprintf(b, "dlock_up{%s} %s\n", service, truth(r.Err == nil))
 	labels := func(s backend.Status) string { return fmt.Sprintf(`%s,name="%s"`, service, labelValue(s.Name)) }
+	locks := distinct(r.Locks, labels)
 	for _, m := range metrics {
-		m.write(b, r.Locks, labels)
+		m.write(b, locks)
 	}
 	var jobs []lockJob
 	for i, s := range r.Locks {
@@ -79,19 +81,38 @@ func (r Report) WritePrometheus(out io.Writer) error {
 		}
 	}
 	jobLabels := func(job lockJob) string { return labels(*job.lock) + `,period="` + labelValue(job.Period) + `"` }
+	labeledJobs := distinct(jobs, jobLabels)
 	for _, m := range jobMetrics {
-		m.write(b, jobs, jobLabels)
+		m.write(b, labeledJobs)
 	}
 	return b.Flush()
 }
 
+// labeled is a lock or a job with the labels of its series.
+type labeled[T any] struct {
+	subject *T
+	labels  string
+}
+
+// distinct labels the subjects, and drops repeats. Only damaged data has any, but one would invalidate the whole output.
+func distinct[T any](subjects []T, labelsOf func(T) string) (list []labeled[T]) {
+	seen := map[string]bool{}
+	for i := range subjects {
+		if labels := labelsOf(subjects[i]); !seen[labels] {
+			seen[labels] = true
+			list = append(list, labeled[T]{&subjects[i], labels})
+		}
+	}
+	return list
+}
+
 // write writes the series of the metric, and its description before the first.
-func (m metric[T]) write(out io.Writer, subjects []T, labels func(T) string) {
+func (m metric[T]) write(out io.Writer, series []labeled[T]) {
 	describe := sync.OnceFunc(func() { head(out, m.name, m.help) })
-	for _, subject := range subjects {
-		if value := m.value(subject); value != "" {
+	for _, s := range series {
+		if value := m.value(*s.subject); value != "" {
 			describe()
-			fmt.Fprintf(out, "%s{%s} %s\n", m.name, labels(subject), value)
+			fmt.Fprintf(out, "%s{%s} %s\n", m.name, s.labels, value)
 		}
 	}
 }
@@ -100,9 +121,14 @@ func head(b io.Writer, name, help string) {
 	fmt.Fprintf(b, "# HELP %s %s\n# TYPE %s gauge\n", name, help, name)
 }
 
-// labelValue escapes a label as the format requires.
+// labelValue escapes a label as the format requires, and replaces the control characters for which it has no escape.
 func labelValue(s string) string {
-	return labelEscapes.Replace(strings.ToValidUTF8(s, "\ufffd"))
+	return strings.Map(func(r rune) rune {
+		if unicode.IsControl(r) {
+			return unicode.ReplacementChar
+		}
+		return r
+	}, labelEscapes.Replace(strings.ToValidUTF8(s, "\ufffd")))
 }
 
 var labelEscapes = strings.NewReplacer(`\`, `\\`, "\n", `\n`, `"`, `\"`)
