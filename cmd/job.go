@@ -73,7 +73,7 @@ func (j *job) do(service *locks.Service, t target.Target, w work) (none session.
 	go session.Prepare()
 	_, finish := j.watchCleanup(service)
 	defer finish()
-	events := &runEvents{ui: j.ui, opts: j.opts, defaultLocks: t.URL == "" && t.Path == ""}
+	events := &runEvents{ui: j.ui, opts: j.opts, target: t}
 	w.plan.Waiting.Progress = waitProgress(j.ui, service.Limits(), events.keep)
 	taken, err := j.waitForLocks(service, w.plan, &j.opts.lockFlags, j.signals)
 	if err != nil {

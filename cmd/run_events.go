@@ -6,6 +6,7 @@ import (
 
 	"github.com/dlock/dlock/backend/file"
 	"github.com/dlock/dlock/cmd/internal/ui"
+	"github.com/dlock/dlock/internal/locks/target"
 	"github.com/dlock/dlock/internal/proc"
 	"github.com/dlock/dlock/internal/text"
 	"github.com/dlock/dlock/runner"
@@ -17,10 +18,9 @@ const keepServer = "To leave a server running without the lock, have the job sta
 
 // runEvents prints what happens during a run.
 type runEvents struct {
-	ui   *ui.Printer
-	opts *jobOptions
-
-	defaultLocks bool // nothing names a lock service
+	ui     *ui.Printer
+	opts   *jobOptions
+	target target.Target
 
 	lockWarnings lockWarnings
 	refused      bool // a process that dlock may not stop was reported
@@ -105,11 +105,11 @@ func (r *runEvents) notPermitted(list string) {
 	}
 	r.refused = true
 	var own file.Options
-	if r.defaultLocks {
+	if r.target.URL == "" && r.target.Path == "" {
 		own, _ = file.Default() // it has worked when the lock was taken
 	}
 	r.ui.Warn(r.opts.name, "no permission to stop %s, so the job may go on. Put sudo before dlock instead of inside the job: %s",
-		list, sudoRunAdvice(own.Dir))
+		list, sudoRunAdvice(r.target, own.Dir))
 }
 
 // pids lists processes for a message.

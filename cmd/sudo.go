@@ -9,6 +9,8 @@ import (
 
 	"github.com/dlock/dlock/internal/accountdir"
 	"github.com/dlock/dlock/internal/advice"
+	"github.com/dlock/dlock/internal/locks/target"
+	"github.com/dlock/dlock/internal/secret"
 	"github.com/dlock/dlock/internal/text"
 )
 
@@ -25,7 +27,11 @@ var securePath = []string{"/usr/bin", "/usr/sbin", "/bin", "/sbin"}
 
 // sudoRunAdvice returns the command that runs this job as root. defaultDir is the user's default lock directory, which root
 // does not share, or "" if the job has another lock service.
-func sudoRunAdvice(defaultDir string) string {
+func sudoRunAdvice(t target.Target, defaultDir string) string {
+	if t.File == "" && secret.InURL(t.URL) { // merely dropping the URL would give root its local locks
+		return sudoDlock("") + " run --backend-file FILE NAME -- COMMAND. " +
+			"First save the lock service's URL in FILE, with mode 600, because sudo would log its password"
+	}
 	if accountdir.HasRandomName(defaultDir) {
 		return sudoDlock("") + " run NAME -- COMMAND. Root has its own default locks, so change every job that uses this lock" + advice.MovesLocks
 	}
@@ -36,7 +42,7 @@ func sudoRunAdvice(defaultDir string) string {
 // unless that is "". It names the variables, since sudo-rs ignores -E.
 func sudoDlock(dir string) string {
 	words := []string{"sudo"}
-	if set := slices.DeleteFunc(slices.Clone(placeVariables), isUnset); len(set) > 0 {
+	if set := slices.DeleteFunc(slices.Clone(placeVariables), isUnsetOrSecret); len(set) > 0 {
 		words = append(words, "--preserve-env="+strings.Join(set, ","))
 	}
 	if dir != "" {
@@ -49,8 +55,8 @@ func sudoDlock(dir string) string {
 	return strings.Join(append(words, text.ShellQuote(program)), " ")
 }
 
-// isUnset does not count an empty variable as unset, since an empty DLOCK_NAMESPACE has a meaning.
-func isUnset(variable string) bool {
-	_, set := os.LookupEnv(variable)
-	return !set
+// isUnsetOrSecret does not count an empty variable as unset, since an empty DLOCK_NAMESPACE has a meaning.
+func isUnsetOrSecret(variable string) bool {
+	value, set := os.LookupEnv(variable)
+	return !set || secret.InURL(value)
 }

@@ -5,6 +5,8 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/dlock/dlock/internal/locks/target"
 )
 
 func TestSudoKeepsTheLock(t *testing.T) {
@@ -34,8 +36,18 @@ func TestSudoKeepsTheLock(t *testing.T) {
 
 func TestSudoAdviceOmitsARandomDirectory(t *testing.T) {
 	for dir, random := range map[string]bool{"/var/tmp/dlock-33-12345/locks": true, "/var/tmp/app/.local/state/dlock": false} {
-		if got := sudoRunAdvice(dir); strings.Contains(got, dir) == random || strings.Contains(got, "moves the lock") != random {
+		if got := sudoRunAdvice(target.Target{}, dir); strings.Contains(got, dir) == random || strings.Contains(got, "moves the lock") != random {
 			t.Errorf("%s: %s", dir, got)
+		}
+	}
+}
+
+func TestSudoAdviceKeepsAPasswordOutOfTheLog(t *testing.T) {
+	for url, hasPassword := range map[string]bool{"redis://:pw@db": true, "postgres://db/locks?password=pw": true, "postgres://app@db:5432/locks": false} {
+		t.Setenv("DLOCK_BACKEND", url)
+		got := sudoRunAdvice(target.Target{URL: url}, "")
+		if strings.Contains(got, "--backend-file FILE") != hasPassword || strings.Contains(got, "=DLOCK_BACKEND") == hasPassword {
+			t.Errorf("%s: %s", url, got)
 		}
 	}
 }

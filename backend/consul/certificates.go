@@ -1,6 +1,7 @@
 package consul
 
 import (
+	"cmp"
 	"crypto/tls"
 	"fmt"
 	"os"
@@ -27,12 +28,25 @@ func (c *client) rereadCertificates(limiter *inflight.Limiter) {
 	c.transport.use(pool, limiter)
 }
 
-func readCertificates(files api.TLSConfig) (*tls.Config, error) {
-	for _, file := range []*string{&files.CAFile, &files.CAPath, &files.CertFile, &files.KeyFile} {
-		*file = workdir.Resolve(*file)
-		if info, err := os.Stat(*file); err == nil && info.Size() > limited.ConfigFile {
-			return nil, fmt.Errorf("%s is %w", *file, limited.TooLarge(limited.ConfigFile))
-		}
+// readCertificates reads the files itself, because the library would read them at any size, even /dev/zero.
+func readCertificates(c api.TLSConfig) (*tls.Config, error) {
+	c.CAPath = workdir.Resolve(c.CAPath)
+	if info, err := os.Stat(c.CAPath); err == nil && !info.IsDir() {
+		c.CAFile = cmp.Or(c.CAFile, c.CAPath)
 	}
-	return api.SetupTLSConfig(&files)
+	read := func(path *string, pem *[]byte) (err error) {
+		if *path == "" {
+			return nil
+		}
+		*pem, err = limited.ReadFile(*path, limited.ConfigFile)
+		if err == nil && len(*pem) == 0 { // the library would take that as no setting, and trust the system's authorities
+			return fmt.Errorf("%s is empty", *path)
+		}
+		*path = ""
+		return err
+	}
+	if err := cmp.Or(read(&c.CAFile, &c.CAPem), read(&c.CertFile, &c.CertPEM), read(&c.KeyFile, &c.KeyPEM)); err != nil {
+		return nil, err
+	}
+	return api.SetupTLSConfig(&c)
 }

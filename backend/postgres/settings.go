@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/internal/passwd"
+	"github.com/dlock/dlock/internal/secret"
 )
 
 // settings are the values of parameters by name.
@@ -66,6 +68,8 @@ func (s settings) complete() (doubts []string, err error) {
 		switch v := env[p.name]; {
 		case v.value == "", s.has(p.name), p.use == notFromJob, p.use == unlessNamed && own.namesServer():
 		case p.name == "port" && own.namesServer() && strings.Contains(v.value, ","): // of the job's own hosts
+		case slices.Contains([]string{"host", "hostaddr", "port", "dbname", "user"}, p.name) && hasPassword(v.value):
+			return nil, misplacedPassword(v.source)
 		case p.use == unsupported && !p.accepts(v.value):
 			doubts = append(doubts, fmt.Sprintf("%s sets %s, which dlock cannot enforce for its own connection", v.source, p.name))
 		case p.name == "options" && strings.Contains(strings.ReplaceAll(strings.ToLower(v.value), "-", "_"), "read_only"): // a pooler may refuse it
@@ -87,6 +91,13 @@ func (s settings) complete() (doubts []string, err error) {
 	return append(doubts, s.movedFrom(own)...), nil
 }
 
+// hasPassword reports whether a value that messages would show is really a whole URL or connection string.
+func hasPassword(value string) bool { return secret.InURL(value) || secret.InOption(value) }
+
+func misplacedPassword(source string) error {
+	return backend.InvalidURL("%s contains a password where a plain name belongs. Put the whole URL in a file, and pass it with --backend-file", source)
+}
+
 func (s settings) namesServer() bool { return s.has("host") || s.has("hostaddr") }
 
 // environment returns the settings of PGSERVICE, and then those of the other variables. With a complete URL, it leaves out
@@ -102,6 +113,8 @@ func (s settings) environment() (settings, error) {
 		case elsewhere: // it may be another name of the same host, with the only credentials
 			env = service
 			delete(env, "port")
+		case err != nil && !complete && hasPassword(name):
+			return nil, misplacedPassword("PGSERVICE")
 		case err != nil && !complete:
 			return nil, err
 		default:
