@@ -140,7 +140,7 @@ func waitProgress(u *ui.Printer, limits backend.Limits, keep func(name string) h
 			Waiting: func(w backend.Wait) {
 				holders := status.DescribeHolders(w.Holders, w.Ahead)
 				debuglog.Event("waiting", debuglog.Lock(name), slog.String("reason", holders))
-				u.Progress(name, "waiting: %s", holders)
+				u.Progress(name, "waiting: %s%s", holders, forgottenTokenAdvice(w.Holders))
 			},
 			Acquired: func(waited time.Duration) { u.Progress(name, "acquired after %s", text.Short(waited)) },
 			StillWaiting: func(w backend.Wait, waited time.Duration) {

@@ -89,7 +89,7 @@ func (a *app) reportRevoked(o *releaseOptions, h backend.Holder) {
 	case status.Stuck(h):
 		a.ui.Warn(o.name, "%s is suspended and cannot stop its command. To resume it: kill -CONT %d", who, h.Owner.PID)
 	default:
-		say(o.name, "%s is stopping its command, and will then release the lock. %s", who, stopTime(h))
+		say(o.name, "%s was asked to stop its command, and will then release the lock. %s", who, stopTime(h))
 	}
 }
 

@@ -66,7 +66,7 @@ func (a *app) renew(o *renewOptions) error {
 	}
 	grant, err := renew(context.Background(), o.name, o.token.value, ttl)
 	if errors.Is(err, backend.ErrRunning) {
-		return usageError("%v, which renews it automatically", err)
+		return usageError("a running process holds this lock and renews it automatically")
 	}
 	if err != nil {
 		return a.tokenFailed(service, o.name, o.token.value, err)

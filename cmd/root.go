@@ -99,7 +99,12 @@ notices, but another run may already have started.`
 const rootLong = purpose + `
 
 By default, locks are files on this machine. To lock across machines, point
-dlock at a lock service with --backend, $DLOCK_BACKEND or /etc/dlock/backend.
+dlock at a lock service with --backend, $DLOCK_BACKEND or /etc/dlock/backend:
+
+  Redis, Valkey  redis://      ZooKeeper   zk://        PostgreSQL  postgres://
+  Redlock        redlock://    Consul      consul://    MySQL       mysql://
+  Tair           tair://       etcd        etcd://      S3          s3://
+  a directory    file://       Kubernetes  k8s://
 
 ` + lostData + "\n\n" + runExitCodes
 

@@ -14,7 +14,8 @@ import (
 
 // keepServer is the remedy for a background process that must outlive the job. With setsid in front of the whole
 // command, a canceled job would keep running beside the next holder.
-const keepServer = "To leave a server running without the lock, have the job start it with setsid"
+const keepServer = "To leave a server running without the lock, have the job start it with setsid. " +
+	"If it uses dlock itself, also add --background ignore, but all leftover processes then run without the lock"
 
 // runEvents prints what happens during a run.
 type runEvents struct {

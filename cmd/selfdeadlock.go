@@ -52,6 +52,20 @@ func (s settings) selfDeadlockHint(req backend.Request, h backend.Holder) string
 		"Parallel workers that use it don't exclude each other, so give them a second lock instead: " + secondLock
 }
 
+// forgottenTokenAdvice continues the waiting line if the caller may be waiting for its own dlock acquire. Such a lock belongs
+// to no process, so dlock can't be sure, and still waits.
+func forgottenTokenAdvice(holders []backend.Holder) string {
+	for _, h := range holders {
+		if h.Owner.Kind != backend.Detached || h.Owner.MinHold || h.Tail {
+			continue
+		}
+		if self := owner.Self(backend.Run, nil, ""); h.Owner.User == self.User && h.Owner.Host == self.Host {
+			return ". If this script acquired it, use dlock run --token"
+		}
+	}
+	return ""
+}
+
 // hintWithoutReentrant returns the remedy for a command line that refuses --reentrant, or else "".
 func hintWithoutReentrant(plan locks.Plan, attempt *locks.Acquisition) string {
 	switch {

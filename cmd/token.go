@@ -84,7 +84,8 @@ func wrongArguments(command string, flags flagSet, args []string, s settings) er
 	case looksLikeToken(args[0]):
 		e.hint = nameFirstHint(s)
 	case command == "release":
-		e.hint = "if you don't have the token, you can stop the holder and free the lock: " + s.suggest("release --force", args[0])
+		e.hint = "if you acquired it yourself, " + s.suggest("inspect", args[0]) + " shows the token. " +
+			"Otherwise you can stop the holder and free the lock: " + s.suggest("release --force", args[0])
 	default:
 		e.hint = "dlock run renews its lock automatically. To look up the token that dlock acquire printed: " + s.suggest("inspect", args[0])
 	}

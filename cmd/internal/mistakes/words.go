@@ -115,7 +115,8 @@ var missingFlags = []struct{ subcommand, flags, hint string }{
 	{"renew", nameFlags + " token", "the lock name and the token are arguments: dlock renew NAME TOKEN"},
 	{"acquire", "token", "dlock acquire prints a new token. To extend a lock that you already hold: dlock renew NAME TOKEN"},
 	{"inspect", "o", "use --json or --format prometheus. To write a file, use --output FILE"},
-	{"inspect", "all a", "without a name, it lists all locks: dlock inspect"},
+	{"inspect", "all a", "without a name, it lists held locks and those with a recorded run: dlock inspect"},
+	{"inspect", "held", "held locks are listed first: dlock inspect"},
 	{"forget", "all a", "to list all locks that it would remove: dlock forget --dry-run --older-than 1s"},
 }
 

@@ -55,7 +55,7 @@ func (t Target) openURL(find Finder, settings backend.Settings) (backend.Backend
 	switch {
 	case open != nil:
 	case scheme == "":
-		return nil, settingError("%s is not a URL; use file:///DIR, redis://HOST or another lock service", t.Source)
+		return nil, settingError("%s is not a URL; it must begin with one of: %s://", t.Source, strings.Join(services.Names(), "://, "))
 	default:
 		return nil, settingError("%s: unknown lock service %q; use one of: %s", t.Source, scheme, strings.Join(services.Names(), ", "))
 	}

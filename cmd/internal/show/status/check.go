@@ -15,7 +15,13 @@ import (
 )
 
 // unknownName is said of a lock of which the service stores nothing.
-const unknownName = "unknown name: this lock service has no record of it. Check the name, the namespace and the service"
+func unknownName(name string) string {
+	const unknown = "unknown name: this lock service has no record of it. "
+	if strings.ContainsAny(name, "*?[") {
+		return unknown + "Patterns aren't supported, so give the whole name, or none"
+	}
+	return unknown + "Check the name, the namespace and the service"
+}
 
 // IsUnknown reports whether the lock service stores nothing about a lock.
 func IsUnknown(s backend.Status) bool { return !s.Listed() && s.Fence == 0 && len(s.Problems) == 0 }
@@ -121,7 +127,7 @@ func (r Report) checkPlainLock(s backend.Status, c *Checked) {
 	c.Jobs[s.Name]++
 	switch {
 	case IsUnknown(s):
-		c.Findings = append(c.Findings, Finding{Lock: s.Name, Kind: UnknownName, Text: unknownName})
+		c.Findings = append(c.Findings, Finding{Lock: s.Name, Kind: UnknownName, Text: unknownName(s.Name)})
 	case hasBadLastRun(s):
 		result := resultOfRun(*s.Last)
 		text := fmt.Sprintf("%s: last run %s", result, r.describeRun(*s.Last))

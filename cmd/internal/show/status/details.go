@@ -60,7 +60,7 @@ func (r Report) details(s backend.Status) (d details) {
 	d.add("lock service", DescribeService(r.Service))
 	d.addStyled("state", stateOf(s), stateStyle(stateOf(s)))
 	if IsUnknown(s) && !r.Path {
-		d.addStyled("note", unknownName, terminal.Yellow)
+		d.addStyled("note", unknownName(s.Name), terminal.Yellow)
 	}
 	for _, job := range periodicJobs(s) {
 		d = append(d, r.jobDetails(s, job)...)
@@ -89,7 +89,10 @@ func (d *details) addHolder(name string, h backend.Holder) {
 	d.add("  command", h.Owner.Command)
 	d.add("  reason", h.Owner.Reason)
 	d.add("  sequence", h.Owner.Sequence)
-	if state := holderState(h); state != stateHeld {
+	switch state := holderState(h); state {
+	case stateRevoked:
+		d.addStyled("  release requested", "yes, by release --force or --replace", stateStyle(state))
+	case stateSilent:
 		d.addStyled("  state", state, stateStyle(state))
 	}
 	d.add("  mode", h.Mode.String())
