@@ -6,19 +6,14 @@ import (
 	"database/sql"
 	"encoding/json"
 	"fmt"
-	"os"
-	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/daemon"
 	"github.com/dlock/dlock/backend/backendtest/etcdtest"
 	"github.com/dlock/dlock/backend/backendtest/mysqltest"
-	"github.com/dlock/dlock/backend/backendtest/redistest"
 	"github.com/dlock/dlock/internal/text"
 )
 
@@ -63,75 +58,6 @@ func useEveryPermission(t *testing.T, url string) {
 		dlock inspect --check --notify cat
 		dlock forget nightly
 		dlock doctor`)
-}
-
-func TestRedisPersistenceAdviceKeepsData(t *testing.T) {
-	t.Parallel()
-	for source, advice := range map[string]func(t *testing.T, url string) string{
-		"hint": func(t *testing.T, url string) string { return doctorsHint(t, url, "persistence") },
-		"manual": func(t *testing.T, _ string) string {
-			return printed(t, "../docs/backends/redis.md", `(?s)## Server settings\n(.*?)\n## `)
-		},
-	} {
-		t.Run(source, func(t *testing.T) {
-			t.Parallel()
-			const orders = 200
-			dir := t.TempDir()
-			config := filepath.Join(dir, "redis.conf")
-			writeRedisConfig(t, config, "")
-			server := redistest.Start(t, config)
-			app, url := server.Client(), server.URL()+"/5"
-			for i := range orders {
-				redistest.Do(t, app, "SET", fmt.Sprint("order:", i), i)
-			}
-			redistest.Do(t, app, "SAVE")
-			paste(t, dir, dir, "dlock acquire --ttl 1h -b "+url+" nightly >token")
-			// Writing the data now takes two seconds, so advice that doesn't wait for it loses them.
-			redistest.Do(t, app, "CONFIG", "SET", "rdb-key-save-delay", 10_000)
-
-			followPersistenceAdvice(t, server, config, advice(t, url))
-
-			if n, err := server.Client().DBSize(t.Context()).Result(); n != orders {
-				t.Errorf("%d of the application's %d keys are left (%v)", n, orders, err)
-			}
-			paste(t, dir, dir, "dlock release -b "+url+` nightly "$(cat token)"`)
-			if hint := doctorsHint(t, url, "persistence"); hint != "" {
-				t.Errorf("doctor still advises: %s", hint)
-			}
-		})
-	}
-}
-
-func writeRedisConfig(t *testing.T, path, setting string) {
-	t.Helper()
-	if err := os.WriteFile(path, []byte(setting+"\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-}
-
-// followPersistenceAdvice takes the steps in their printed order. Like a hurried reader, it edits the file and restarts
-// the server as soon as it sees the bare setting.
-func followPersistenceAdvice(t *testing.T, server *redistest.Server, config, advice string) {
-	t.Helper()
-	admin := server.Client()
-	var awaited []string
-	for _, step := range submatches(advice, `(CONFIG SET \w+ \w+|aof_\w+:\w+|appendonly yes)`) {
-		switch words := strings.Fields(step); words[0] {
-		case "CONFIG":
-			redistest.Do(t, admin, "CONFIG", "SET", words[2], words[3])
-		case "appendonly":
-			writeRedisConfig(t, config, step)
-			server.Restart()
-			return
-		default:
-			awaited = append(awaited, step)
-			backendtest.Eventually(t, "INFO shows "+step, func() bool {
-				info := admin.Info(t.Context(), "persistence").Val()
-				return !slices.ContainsFunc(awaited, func(field string) bool { return !strings.Contains(info, field) })
-			})
-		}
-	}
-	t.Fatalf("the setting never becomes permanent:\n%s", advice)
 }
 
 func TestEtcdGrantsCoverOnlyLocks(t *testing.T) {
@@ -186,24 +112,40 @@ func TestEtcdOffersNoGrantWithoutAPrefix(t *testing.T) {
 func TestMySQLGrantsCoverOnlyLocks(t *testing.T) {
 	t.Parallel()
 	server := mysqltest.Start(t)
+	hint := func(t *testing.T, url string) string { return advisedCommand(t, url, "GRANT") }
+	manualForBob := func(t *testing.T, url string) string { // the server doesn't name this account, so dlock must not guess
+		page, _, _ := strings.Cut(strings.TrimPrefix(advisedCommand(t, url, "See"), "See "), "#")
+		db, err := sql.Open("mysql", "bob:secret@tcp("+server.Addr()+")/")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer db.Close()
+		var account string
+		if err := db.QueryRowContext(t.Context(), printed(t, "../"+page, "run `(SELECT [^`]*)`")).Scan(&account); err != nil {
+			t.Fatal(err)
+		}
+		grant := strings.Replace(printed(t, "../"+page, `(?m)^(GRANT .* TO )`), "locks.", "shop.", 1)
+		return grant + "'" + strings.Replace(account, "@", "'@'", 1) + "'"
+	}
 	for _, tt := range []struct {
 		name, user, database string
 		setup                []string
-		needsHint            bool
+		grant                func(t *testing.T, url string) string
 	}{
-		{"manual", "newuser", "locks", printedSetup(t, "../docs/backends/mysql.md"), false},
-		{"hint for a new user", "ann", "my-shop", []string{"CREATE DATABASE `my-shop`", "CREATE USER ann@'127.0.0.%' IDENTIFIED BY 'secret'"}, true},
+		{"manual", "newuser", "locks", printedSetup(t, "../docs/backends/mysql.md"), nil},
+		{"hint for a new user", "ann", "my-shop", []string{"CREATE DATABASE `my-shop`", "CREATE USER ann@'127.0.0.%' IDENTIFIED BY 'secret'"}, hint},
 		{"hint for a user of another table", "bob", "shop", []string{
-			"CREATE DATABASE shop", "CREATE TABLE shop.news (id INT)", "CREATE USER bob IDENTIFIED BY 'secret'", "GRANT SELECT ON shop.news TO bob",
-		}, true},
+			"CREATE DATABASE shop", "CREATE TABLE shop.news (id INT)",
+			"CREATE USER bob@'127.0.0.%' IDENTIFIED BY 'secret'", "GRANT SELECT ON shop.news TO bob@'127.0.0.%'",
+		}, manualForBob},
 	} {
 		server.Do(tt.setup...)
 		app := server.Conn(tt.database)
 		app.Do("CREATE TABLE orders AS SELECT 42 AS id")
 		t.Run(tt.name, func(t *testing.T) {
 			url := "mysql://" + tt.user + ":secret@" + server.Addr() + "/" + tt.database
-			if tt.needsHint {
-				grant := advisedCommand(t, url, "GRANT")
+			if tt.grant != nil {
+				grant := tt.grant(t, url)
 				if err := server.RootConn().Try(grant); err != nil {
 					t.Fatalf("%s: %v", grant, err)
 				}

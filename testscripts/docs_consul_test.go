@@ -3,6 +3,7 @@
 package testscripts
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -36,5 +37,20 @@ func TestRightsOfTheConsulPage(t *testing.T) {
 		if err != nil || strings.Contains(string(out), "agent_prefix") {
 			t.Errorf("%q: %v\n%s", query, err, out)
 		}
+	}
+}
+
+// Without its slash, a prefix would also cover an application's keys, such as jobs-billing/.
+func TestConsulHintNamesTheManualsPrefixes(t *testing.T) {
+	t.Parallel()
+	server := consultest.StartSecured(t, "8f2c5d1e-3b7a-4c69-9e04-6a1d2f7b8c35")
+	token, _, err := server.Client().ACL().TokenCreate(&api.ACLToken{}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	const prefix = `key_prefix "([^"]*)"`
+	hint := advisedCommand(t, "consul://:"+token.SecretID+"@"+server.Addr()+"/jobs", "dlock needs")
+	if want := submatches(blockBelow(t, "../docs/backends/consul.md", "Permissions"), prefix); !slices.Equal(submatches(hint, prefix), want) {
+		t.Errorf("want %q in: %s", want, hint)
 	}
 }

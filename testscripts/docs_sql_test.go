@@ -3,6 +3,7 @@
 package testscripts
 
 import (
+	"database/sql"
 	"strings"
 	"testing"
 
@@ -17,10 +18,22 @@ func TestSetupOfTheSQLPages(t *testing.T) {
 		server := mysqltest.Start(t)
 		server.Do(printedSetup(t, "../docs/backends/mysql.md")...)
 		useAsNewUser(t, "mysql", server.Addr())
+		server.Do(printed(t, "../docs/backends/mysql.md", "`(REVOKE .* FROM )dlock`") + "newuser")
+		useEveryPermission(t, "mysql://newuser:secret@"+server.Addr()+"/locks")
 	})
 	t.Run("postgres", func(t *testing.T) {
 		server := postgrestest.Start(t)
-		server.Do(printedSetup(t, "../docs/backends/postgres.md")...)
+		server.Do("CREATE USER boss CREATEDB CREATEROLE PASSWORD 'pw'") // as on a hosted server
+		db, err := sql.Open("postgres", "postgres://boss:pw@"+server.Addr()+"/d?sslmode=disable")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer db.Close()
+		for _, statement := range printedSetup(t, "../docs/backends/postgres.md") {
+			if _, err := db.ExecContext(t.Context(), statement); err != nil {
+				t.Fatalf("%s: %v", statement, err)
+			}
+		}
 		useAsNewUser(t, "postgres", server.Addr())
 	})
 }
@@ -34,4 +47,34 @@ func printedSetup(t *testing.T, page string) []string {
 func useAsNewUser(t *testing.T, scheme, addr string) {
 	dir := t.TempDir()
 	paste(t, dir, dir, "export DLOCK_BACKEND="+scheme+"://newuser:secret@"+addr+"/locks; dlock run nightly -- true; dlock doctor")
+}
+
+func TestPostgresHintWorksWithAClosedSchema(t *testing.T) {
+	t.Parallel()
+	server := postgrestest.Start(t)
+	server.Do("REVOKE ALL ON SCHEMA public FROM PUBLIC", "CREATE USER job PASSWORD 'pw'")
+	url := "postgres://job:pw@" + server.Addr() + "/d"
+	server.Do(advisedCommand(t, url, "CREATE TABLE"))
+	useEveryPermission(t, url)
+}
+
+func TestMySQLRecipeTakesOnlyAFreeOrExpiredLock(t *testing.T) {
+	t.Parallel()
+	server, dir := mysqltest.Start(t), t.TempDir()
+	conn, dlock := server.Conn("d"), "dlock -b '"+server.URL("d")+"' "
+	take, _, _ := strings.Cut(blockBelow(t, "../docs/backends/mysql.md", "Use the table from SQL"), ";")
+	takes := func(state string, want bool) {
+		conn.Do(take)
+		if got := conn.Number("SELECT ROW_COUNT()") == 1; got != want {
+			t.Errorf("the recipe takes %s: %t", state, got)
+		}
+	}
+	paste(t, dir, dir, dlock+"acquire --ttl 1h --token-file token nightly")
+	takes("dlock's lock", false)
+	paste(t, dir, dir, dlock+"release --token-file token nightly")
+	takes("a free lock", true)
+	takes("another script's lock", false)
+	conn.Do("UPDATE dlock_lock SET expires = expires - INTERVAL 2 HOUR")
+	takes("an expired lock", true)
+	paste(t, dir, dir, expectBusy(dlock+"run -n nightly true"))
 }

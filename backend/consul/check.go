@@ -81,7 +81,8 @@ func (b *Backend) checkAgent(ctx context.Context, c *client, ttl time.Duration) 
 	}
 	if limit := agent.DebugConfig.HTTPMaxConnsPerClient; limit > 0 && limit < manyConnections {
 		checks = append(checks, backend.Problem("connections", backend.Warn,
-			"if the agent can afford that many open files for each of its clients, set limits { http_max_conns_per_client = 200 } and run consul reload",
+			"if the agent can afford that many open files for each of its clients, set limits { http_max_conns_per_client = 200 } and run consul reload. "+
+				"That takes effect at once, but this warning may stay until the agent's next restart",
 			"%d from one address: no more dlock processes than that can use this agent at once", limit))
 	}
 	return checks

@@ -61,7 +61,12 @@ func (b *Backend) tokenAdvice(c *client) string {
 	case c.secret == "":
 		return "no token is configured, so set CONSUL_HTTP_TOKEN or add ?token-file=FILE to the URL"
 	}
-	return fmt.Sprintf(`dlock needs session_prefix "" and key_prefix %q with policy = "write", and inspect needs to read those keys`, b.opts.directory())
+	dir := b.opts.directory()
+	if dir == "" { // a rule for all locks would cover every key
+		return "see docs/backends/consul.md#permissions"
+	}
+	return fmt.Sprintf(`dlock needs session_prefix "", key_prefix %q and key_prefix %q with policy = "write", and inspect needs to read those keys`,
+		dir+"/", dir+queueSuffix+"/")
 }
 
 // unknownToken is part of Consul's message about a token that does not exist, or no longer does.

@@ -197,6 +197,8 @@ func (b *Backend) translate(method string, err error) error {
 		if strings.HasPrefix(b.cluster.server, "http:") {
 			e.Msg += "; like kubectl, dlock sends them only to an https:// server"
 		}
+	case http.StatusForbidden:
+		e.Msg += "; for the Role that dlock needs, see docs/backends/kubernetes.md#lock-a-job-in-a-pod"
 	case http.StatusGone: // only this watch or list is too old
 		e.Final = false
 	}

@@ -168,7 +168,7 @@ func (s *session) checkReplica(ctx context.Context) backend.Check {
 	const check = "replica"
 	switch rows, err := s.query(ctx, "SHOW REPLICA STATUS"); {
 	case err != nil:
-		return backend.Good(check, "this user cannot see it, so dlock relies on read_only")
+		return backend.Good(check, "this user can't read the replication status, so dlock relies on read_only")
 	case len(rows) > 0:
 		return backend.Problem(check, backend.Warn, "use the primary"+advice.MovesLocks, "the server replicates another one, which does not see its locks")
 	}

@@ -98,7 +98,7 @@ func (b *Backend) translate(err error) error {
 	if answer, ok := errors.AsType[*mysql.MySQLError](err); ok {
 		e := fromServer(address, answer)
 		if answer.Number == databaseRefused || answer.Number == accessRefused {
-			e.Msg += ". Ask an administrator to run: " + grantStatement(b.opts.Database, answer)
+			e.Msg += ". " + grantAdvice(b.opts.Database, answer)
 		}
 		return e
 	}
@@ -135,16 +135,15 @@ func fromServer(address string, err *mysql.MySQLError) *backend.ServiceError {
 	return e
 }
 
-// grantStatement returns the statement that lets a refused account use dlock's table, and nothing else in the database.
-func grantStatement(database string, refusal *mysql.MySQLError) string {
-	user, host := "USER", "%"
-	if m := regexp.MustCompile(`'([^']*)'@'([^']*)'`).FindStringSubmatch(refusal.Message); m != nil {
-		user = m[1]
-		if refusal.Number == databaseRefused { // other errors name the client's host instead of the account's
-			host = m[2]
-		}
+// grantAdvice says how to let a refused account use dlock's table, and nothing else in the database. It never guesses the
+// account, because on MariaDB a GRANT for an unknown one can create it without a password.
+func grantAdvice(database string, refusal *mysql.MySQLError) string {
+	account := regexp.MustCompile(`^[^']*('[^'\\]+'@'[^'\\]+')`).FindStringSubmatch(refusal.Message)
+	if account == nil || refusal.Number != databaseRefused { // other errors name the client's host instead of the account's
+		return "See docs/backends/mysql.md#permissions"
 	}
-	return fmt.Sprintf("GRANT SELECT, INSERT, UPDATE, DELETE, CREATE ON `%s`.%s TO '%s'@'%s'", strings.ReplaceAll(database, "`", "``"), table, user, host)
+	return fmt.Sprintf("Ask an administrator to run: GRANT SELECT, INSERT, UPDATE, DELETE, CREATE ON `%s`.%s TO %s",
+		strings.ReplaceAll(database, "`", "``"), table, account[1])
 }
 
 // errorNumber returns the server's number of an error, or 0.

@@ -31,10 +31,8 @@ const createTable = `CREATE TABLE IF NOT EXISTS dlock_lock (
 
 // setup returns the statements with which an administrator creates the table and lets the user use it.
 func (o Options) setup() string {
-	user, usage := o.quotedUser(), ""
-	if o.Schema != defaultSchema { // everybody may use that one
-		usage = "GRANT USAGE ON SCHEMA " + pq.QuoteIdentifier(o.Schema) + " TO " + user + "; "
-	}
+	user := o.quotedUser()
+	usage := "GRANT USAGE ON SCHEMA " + pq.QuoteIdentifier(o.Schema) + " TO " + user + "; "
 	table := strings.Join(strings.Fields(createTable), " ")
 	return o.addSchema(table + "; " + usage + "GRANT SELECT, INSERT, UPDATE, DELETE ON dlock_lock TO " + user)
 }

@@ -88,11 +88,9 @@ func (b *Backend) policyCheck(name, info string) backend.Check {
 	}
 }
 
-// persistenceHint insists on its order, because a Redis that starts with appendonly ignores its snapshot and later overwrites it.
-const persistenceHint = "restart Redis only while no lock is held, or let it log every client's writes, which costs disk space and I/O. " +
-	"Editing only the config file erases all data at the next restart, so first run CONFIG SET appendonly yes on each server. " +
-	"Wait until INFO persistence shows aof_rewrite_scheduled:0, aof_rewrite_in_progress:0 and aof_last_bgrewrite_status:ok, " +
-	"and then put appendonly yes in the file"
+// persistenceHint warns because a Redis that starts with appendonly ignores its snapshot and later overwrites it.
+const persistenceHint = "restart Redis only while no lock is held. Enabling appendonly in the config file alone erases all data, " +
+	"so follow docs/backends/redis.md#server-settings"
 
 func persistence(name, info string) backend.Check {
 	const check = "persistence"

@@ -182,6 +182,9 @@ func isNoMaster(err error) bool {
 func denied(text string) string {
 	if _, rest, ok := strings.Cut(text, "run the '"); ok {
 		command, _, _ := strings.Cut(rest, "'")
+		if command == "cluster" { // Redis 6.2 doesn't name the subcommand, and the others can destroy a cluster
+			command = "cluster|slots"
+		}
 		return fmt.Sprintf("the command %s: add the rule +%s", strings.ToUpper(command), command)
 	}
 	if _, rest, ok := strings.Cut(text, "unknown command "); ok {

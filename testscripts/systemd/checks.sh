@@ -136,6 +136,16 @@ proc_subset_gets_a_remedy() {
 	said 'ProcSubset=all'
 }
 
+filtered_unit_needs_chown_only_for_a_group() {
+	report() { in_unit -p SystemCallFilter=~@privileged "$@" dlock run --report /jobs/report job -- true; }
+	report
+	report
+	install -m 640 -g adm /dev/null /jobs/report
+	not report
+	report -p SystemCallFilter=@chown
+	[ "$(stat -c %G /jobs/report)" = adm ]
+}
+
 # DynamicUser implies ProtectSystem=strict and PrivateTmp.
 hardened_unit_keeps_its_guard() {
 	program watch-guard <<-'END'
@@ -208,6 +218,7 @@ case $BOOT in
 	fresh protect_system_gets_a_remedy
 	fresh proc_subset_gets_a_remedy
 	fresh hardened_unit_keeps_its_guard
+	fresh filtered_unit_needs_chown_only_for_a_group
 	fresh jobs_run_before_the_reboot
 	reboot
 	;;
