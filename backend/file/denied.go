@@ -40,9 +40,14 @@ func accessRemedy(path string, owner uint32) string {
 	base := strings.TrimSuffix(path, filepath.Ext(path))
 	files := ""
 	for _, file := range []string{base + lockSuffix, base + stateSuffix} {
-		if !isMissing(file) {
-			files += " " + text.ShellQuote(file)
+		var st unix.Stat_t
+		if unix.Lstat(file, &st) != nil {
+			continue
 		}
+		if kind := st.Mode & unix.S_IFMT; kind == unix.S_IFLNK || (kind == unix.S_IFREG && st.Nlink > 1) {
+			return "See " + deniedPage // the command would change whatever another user has linked here
+		}
+		files += " " + text.ShellQuote(file)
 	}
 	groups, _ := os.Getgroups() // an error leaves the primary group
 	var parent unix.Stat_t

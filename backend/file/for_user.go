@@ -1,6 +1,7 @@
 package file
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -49,11 +50,16 @@ type resident struct {
 
 func findResident(home string) (resident, bool) {
 	var st unix.Stat_t
-	if unix.Stat(home, &st) == nil && st.Uid != 0 {
-		own, _, err := homeDir(int(st.Uid))
-		return resident{int(st.Uid), int(st.Gid), filepath.Clean(own)}, err == nil && isSameFile(own, home)
+	if unix.Stat(home, &st) != nil {
+		uid, gid, found := passwd.WithHome(home)
+		return resident{uid, gid, home}, found && !isServiceAccount(uid, home) && !isMissing(filepath.Dir(home))
 	}
-	// A service account without a home of its own has its locks in /var/tmp, and a usable directory here would move them.
-	uid, gid, found := passwd.WithHome(home)
-	return resident{uid, gid, home}, found && !isServiceAccount(uid, home) && !isMissing(filepath.Dir(home))
+	// A home that belongs to root may be an empty mount point. For a service account with locks in /var/tmp, a usable
+	// directory here would move them.
+	elsewhere, _ := filepath.Glob(fmt.Sprintf("%s/dlock-%d-*/locks", accountBase, st.Uid))
+	if st.Uid == 0 || (isServiceAccount(int(st.Uid), home) && len(elsewhere) > 0) {
+		return resident{}, false
+	}
+	own, _, err := homeDir(int(st.Uid))
+	return resident{int(st.Uid), int(st.Gid), filepath.Clean(own)}, err == nil && isSameFile(own, home)
 }

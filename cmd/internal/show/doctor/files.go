@@ -3,7 +3,11 @@ package doctor
 import (
 	"context"
 	"errors"
+	"fmt"
+	"os"
+	"os/user"
 	"path/filepath"
+	"slices"
 
 	"golang.org/x/sys/unix"
 
@@ -33,8 +37,23 @@ func (d *doctor) forLockFiles(ctx context.Context, c backend.Check) backend.Chec
 		return backend.Problem(c.Name, backend.Fail, hint, "this user can't open %s, which belongs to %s", path, passwd.Describe(file.Uid))
 	case c.Level == backend.OK && dir.Mode&unix.S_IWGRP != 0 && !isReadableBy(dir.Gid, file):
 		return backend.Problem(c.Name, backend.Warn, hint, "group %d can't open %s, which belongs to %s", dir.Gid, path, passwd.Describe(file.Uid))
+	case c.Level == backend.OK && locksOut(dir.Uid, file):
+		return backend.Problem(c.Name, backend.Warn, hint, "the directory's owner can't open %s, which belongs to %s", path, passwd.Describe(file.Uid))
 	}
 	return c
+}
+
+// locksOut reports whether another, known user can't read a file.
+func locksOut(uid uint32, file unix.Stat_t) bool {
+	if slices.Contains([]uint32{0, file.Uid, uint32(os.Geteuid())}, uid) || file.Mode&unix.S_IROTH != 0 {
+		return false
+	}
+	account, err := user.LookupId(fmt.Sprint(uid))
+	if err != nil {
+		return false
+	}
+	groups, err := account.GroupIds()
+	return err == nil && (file.Mode&unix.S_IRGRP == 0 || !slices.Contains(groups, fmt.Sprint(file.Gid)))
 }
 
 func isReadableBy(group uint32, file unix.Stat_t) bool {
