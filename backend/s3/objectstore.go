@@ -41,7 +41,7 @@ func (o Options) findObjectStore(limiter *inflight.Limiter) (*objectStore, error
 	endpoint, source := o.findEndpoint(p.SharedConfig)
 	switch {
 	case errProfile == nil:
-	case endpoint == "" && errors.Is(errProfile, homefile.ErrUntrusted): // it may name a store, and Amazon has other locks
+	case errors.Is(errProfile, homefile.ErrUntrusted): // going on without its settings could move the locks
 		return nil, errProfile
 	case o.User == "" && (!keysInVariables() || p.Profile+endpoint == ""):
 		return nil, errProfile

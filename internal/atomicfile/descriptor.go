@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -79,15 +80,13 @@ func followLinks(path string) (Descriptor, bool) {
 	return Descriptor{}, false
 }
 
-// isTrustedLink reports whether a link belongs to root, to this user or to the system. In a user namespace, /dev/stdout and
-// /proc/self seem to belong to nobody.
+// isTrustedLink reports whether a link belongs to root or to this user. In a user namespace, the host's root has another
+// ID, which is that of /proc's owner.
 func isTrustedLink(path string) bool {
-	if dir := filepath.Dir(path); dir == "/dev" || dir == "/proc" {
-		return true
-	}
-	var link unix.Stat_t
+	var link, proc unix.Stat_t
+	_ = unix.Stat("/proc", &proc) // an error leaves 0
 	isLink := unix.Lstat(path, &link) == nil && link.Mode&unix.S_IFMT == unix.S_IFLNK
-	return isLink && (link.Uid == 0 || int(link.Uid) == os.Geteuid())
+	return isLink && slices.Contains([]uint32{0, proc.Uid, uint32(os.Geteuid())}, link.Uid)
 }
 
 // listsDescriptors reports whether dir lists the descriptors of a process, and whether that is this process.

@@ -32,6 +32,11 @@ func Read(name string) ([]byte, error) {
 	if HasHome() {
 		return limited.ReadText(Path(name), limited.ConfigFile)
 	}
+	if info, err := os.Stat(workdir.Resolve(name)); err == nil && info.Mode()&fs.ModeNamedPipe != 0 { // opening it may block
+		if err := checkOwner(name, info); err != nil {
+			return nil, err
+		}
+	}
 	f, err := os.Open(workdir.Resolve(name))
 	if err != nil {
 		return nil, err
