@@ -30,6 +30,9 @@ func (r *cronRun) setPlace(run *lint.Run, s settings) {
 		parts = append(parts, value)
 	}
 	run.Place = fmt.Sprintf("%q %t", parts, namespace.by == notGiven)
+	if s.usesDefaultLocks() {
+		return
+	}
 
 	urls := []string{service.value}
 	if backend.SchemeOf(service.value) == "" { // the URL is in a file, which lint doesn't open

@@ -51,6 +51,8 @@ func (s settings) locate() (target.Target, error) {
 	return t, err
 }
 
+const usualMachineFile = "/etc/dlock/backend"
+
 // usesDefaultLocks reports whether nothing names a lock service. A machine file that is a dangling link still counts.
 func (s settings) usesDefaultLocks() bool {
 	if s.given("backend") != notGiven || s.given("backend-file") != notGiven {
