@@ -13,6 +13,7 @@ import (
 	"github.com/dlock/dlock/cmd/internal/show/status"
 	"github.com/dlock/dlock/cmd/internal/show/terminal"
 	"github.com/dlock/dlock/internal/locks"
+	"github.com/dlock/dlock/internal/shebang"
 	"github.com/dlock/dlock/runner"
 )
 
@@ -172,4 +173,17 @@ func (a *app) ended(o *runOptions, summary *runSummary, out session.Outcome) err
 		}
 	}
 	return e
+}
+
+// findCommand returns the path of the command. With --cron, a script without its interpreter must not take the lock, since
+// hosts with 0.5.0 would find the lock busy, and give up although they could run it.
+func (o *runOptions) findCommand() (string, error) {
+	path, err := runner.Find(o.command[0])
+	if err != nil || o.oncePer.cron == "" || !o.noWait {
+		return path, err
+	}
+	if err := shebang.Check(path); err != nil {
+		return "", &runner.StartError{Name: o.command[0], Code: 126, Err: err}
+	}
+	return path, nil
 }

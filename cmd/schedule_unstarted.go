@@ -7,22 +7,8 @@ import (
 	"github.com/dlock/dlock/cmd/internal/job/interrupt"
 	"github.com/dlock/dlock/cmd/internal/mistakes"
 	"github.com/dlock/dlock/internal/locks"
-	"github.com/dlock/dlock/internal/shebang"
 	"github.com/dlock/dlock/runner"
 )
-
-// findCommand returns the path of the command. With --cron, a script without its interpreter must not take the lock, since
-// hosts with 0.5.0 would find the lock busy, and give up although they could run it.
-func (o *runOptions) findCommand() (string, error) {
-	path, err := runner.Find(o.command[0])
-	if err != nil || o.oncePer.cron == "" || !o.noWait {
-		return path, err
-	}
-	if err := shebang.Check(path); err != nil {
-		return "", &runner.StartError{Name: o.command[0], Code: 126, Err: err}
-	}
-	return path, nil
-}
 
 // unfound explains an error of findCommand, and stores it for the check.
 func (a *app) unfound(o *runOptions, line mistakes.Run, cause error) error {

@@ -13,6 +13,11 @@ import (
 	"github.com/dlock/dlock/internal/boottime"
 )
 
+// If Consul loses its data, a holder's entry vanishes while its job is still running, and the lock looks free. To tell that
+// from a release, a waiter remembers the entries ahead of it and their TTLs. If it then finds its own entry gone too early, or
+// Consul's index lower than before, it suspects a loss (Suspect). It looks for the remembered entries (Compare), and waits
+// for the TTL of any that may not have left by itself.
+
 // loseSession notes that the session or its entry is gone. That has no ordinary cause before the end of its TTL.
 func (a *acquisition) loseSession() {
 	if a.created != 0 && a.session != nil && boottime.Now() < a.session.renewed.Add(a.session.ttl) {
@@ -21,7 +26,8 @@ func (a *acquisition) loseSession() {
 	a.session = nil
 }
 
-// noticeLoss finds out whether the entries before ours have vanished. The error is errSession if ours has.
+// noticeLoss finds out whether the entries before ours have vanished. If ours has, it destroys its session and returns
+// errSession. Fencing tokens come from Consul's index, so if that has gone back, it also writes until the index has caught up.
 func (a *acquisition) noticeLoss(ctx context.Context, v *view) error {
 	own := v.entry(a.id())
 	switch {

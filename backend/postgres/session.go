@@ -38,7 +38,7 @@ func (s *session) leaveStandby() {
 	s.b.doubt(boottime.Now())
 }
 
-// end closes the connection.
+// end closes the connection, and gives a silent server a second for that.
 func (s *session) end() {
 	if s.abandoned {
 		return

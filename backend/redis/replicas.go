@@ -56,5 +56,6 @@ func (b *Backend) pipe(ctx context.Context, node redis.Cmdable, eval func(redis.
 	return cmd, wait, exec(ctx, p)
 }
 
-// replicaLimit is the time that replicas have to acknowledge a write.
+// replicaLimit is the time that replicas have to acknowledge a write. The server is silent during WAIT, so this must stay well
+// below an attempt's timeout in internal/retry, or missing replicas would look like a server that doesn't answer.
 const replicaLimit = 500 * time.Millisecond

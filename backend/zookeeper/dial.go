@@ -14,9 +14,10 @@ import (
 )
 
 const (
-	// holderPause is the longest pause before a holder tries the servers again.
+	// holderPause is the longest pause before a holder tries the servers again. It's also how long a stage of its new
+	// connection may take before it probes the other servers.
 	holderPause = 200 * time.Millisecond
-	// waiterPause is the same for a session without a lock.
+	// waiterPause is the same for a session without a lock, which probes once an answer has taken this long.
 	waiterPause = 2 * time.Second
 )
 

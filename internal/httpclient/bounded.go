@@ -13,7 +13,7 @@ import (
 )
 
 // UsuallyOverdue is the time after which a request to a quick server may never get an answer. It is shorter than the time
-// between two tries to renew a lease of the default length.
+// between two tries to renew a lease of the default length. Such a request no longer holds up others, and etcd's next server is asked.
 const UsuallyOverdue = 1500 * time.Millisecond
 
 // Overdue returns when a request to the server at address is overdue: after the usual time, or later if its answers have
