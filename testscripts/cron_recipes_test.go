@@ -34,11 +34,9 @@ func TestAlarmOfTheReadme(t *testing.T) {
 	if len(messages) != 2 {
 		t.Fatalf("want a greeting and an alarm, got %q", messages)
 	}
-	places := regexp.MustCompile(`--backend\S* \S+|\w+://\S+|\bon [\w.-]+[:)]|\S*/nightly\.log|\dm\d+s`)
-	words := func(text string) string { return stableWords(places.ReplaceAllString(text, "N")) }
-	if words(messages[1]) != words(printed(t, readme, "(?s)```text\n(dlock: .*?)```")) {
-		t.Errorf("the alarm is different today; paste this into the README:\n%s", messages[1])
-	}
+	shown := printed(t, readme, "(?s)```text\n(dlock: .*?)```")
+	serviceFlag := regexp.MustCompile(`--backend\S* \S+`)
+	transcriptStep{check, serviceFlag.ReplaceAllString(shown, "FLAG")}.compare(t, serviceFlag.ReplaceAllString(messages[1], "FLAG"))
 }
 
 // TestMisleadingExitCodes runs each remedy of the table in cron.md with a healthy job, and with a broken one.

@@ -16,8 +16,9 @@ var (
 // codeBlock is a fenced block of a page.
 type codeBlock struct {
 	language, text string
-	prose          string // the heading and the sentences of its section, on one line
-	files          string // a script that writes the files which its section shows
+	prose          string   // the heading and the sentences of its section, on one line
+	files          string   // a script that writes the files which its section shows
+	setup          []string // the commands in the section's "<!-- setup: … -->" comments, which run before a transcript
 }
 
 // codeBlocks returns the blocks of a page.
@@ -33,7 +34,7 @@ func codeBlocks(page string) (blocks []codeBlock) {
 		section := page[starts[i]:end]
 		sentences := strings.Join(strings.Fields(prose[starts[i]:end]), " ")
 		for _, m := range fenced.FindAllStringSubmatch(section, -1) {
-			blocks = append(blocks, codeBlock{m[1], m[2], sentences, homeFiles(section)})
+			blocks = append(blocks, codeBlock{m[1], m[2], sentences, homeFiles(section), submatches(section, `<!-- setup: (.*) -->`)})
 		}
 	}
 	return blocks

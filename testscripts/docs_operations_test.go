@@ -13,7 +13,7 @@ import (
 func blocksBelow(t *testing.T, page, heading string) (scripts []string) {
 	t.Helper()
 	for _, b := range codeBlocks(read(t, page)) {
-		if b.language != "text" && strings.Contains(b.prose, "# "+heading+" ") {
+		if b.language != "text" && b.language != "console" && strings.Contains(b.prose, "# "+heading+" ") {
 			scripts = append(scripts, b.exports()+strings.Join(commandLines(b.language, b.text), "\n")+"\n")
 		}
 	}

@@ -21,7 +21,7 @@ rmdir $devices && echo "$2" >>used
 func TestRecipeForSeveralMembers(t *testing.T) {
 	t.Parallel()
 	const page = "../docs/scripts.md"
-	two, one := blockBelow(t, page, "Several members of a pool at once"), blockBelow(t, page, "Share a pool of GPUs or other resources")
+	two, one := blockBelow(t, page, "Several members of a pool at once"), blocksBelow(t, page, "Share a pool of GPUs or other resources")[0]
 	jobs := slices.Repeat([]string{two, two, two, one}, 3)
 
 	dir := standInsThatRun(t, useDevices)

@@ -2,7 +2,6 @@ package testscripts
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strconv"
@@ -102,7 +101,6 @@ func withServices(t *testing.T, dir, text string) string {
 		{"/tmp/dlock-bench", func() string { return dir }},
 		{"sleep 30; ", func() string { return "" }},
 		{"/usr/local/bin/", func() string { return "" }},
-		{"--force nightly", func() string { startNightly(t, dir); return "--force --yes nightly" }},
 	} {
 		if strings.Contains(text, s.named) {
 			text = strings.ReplaceAll(text, s.named, s.start())
@@ -162,27 +160,5 @@ func withSystemPaths(t *testing.T, dir, text string) string {
 			t.Fatal(err)
 		}
 		return before + dir + path
-	})
-}
-
-// startNightly starts a run for a page that takes its lock away.
-func startNightly(t *testing.T, dir string) {
-	t.Helper()
-	c := exec.Command(filepath.Join(binDir, "dlock"), "run", "nightly", "--", "sh", "-c", "echo started; exec sleep 600 >&-")
-	c.Env = append(os.Environ(), "DLOCK_BACKEND="+localLocks(dir))
-	out, err := c.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := c.Start(); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := out.Read(make([]byte, 10)); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if _ = c.Wait(); c.ProcessState.ExitCode() != 76 {
-			t.Errorf("the run whose lock was taken away ended with %v", c.ProcessState)
-		}
 	})
 }

@@ -44,7 +44,7 @@ func read(t *testing.T, page string) string {
 var indented = regexp.MustCompile(`(?m)^\n(?: {4}|\t)\S.*$`)
 
 // TestPages runs every code block that is not marked as text. Each runs in a directory of its own,
-// with files as the lock service. Blocks that need a server or Python run in "make test-all".
+// with files as the lock service. Blocks that need a server, Python or the linker run in "make test-all".
 func TestPages(t *testing.T) {
 	for _, page := range pages(t) {
 		text := read(t, page)
@@ -52,16 +52,13 @@ func TestPages(t *testing.T) {
 			t.Errorf("%s: no test runs an indented code block; use a fence:%s", page, block)
 		}
 		for i, block := range codeBlocks(text) {
-			if block.language == "text" {
+			if block.language == "text" || strings.HasPrefix(block.text, "# ~/") { // the section's other blocks use such a file
 				continue
 			}
 			if page == readme && block.language != "crontab" {
 				continue // TestReadmeWorksWhenPasted runs it without stand-ins
 			}
-			if strings.HasPrefix(block.text, "$ dlock inspect") {
-				continue // it shows days of history, which TestTranscriptsOfInspect creates in virtual time
-			}
-			if !integration.All && (block.language == "sql" || namesServer(block.text) || needsPython.MatchString(block.text)) {
+			if !integration.All && (block.language == "sql" || block.language == "go" || namesServer(block.text) || needsPython.MatchString(block.text)) {
 				continue
 			}
 			t.Run(fmt.Sprintf("%s %d %s", strings.TrimPrefix(page, "../"), i+1, block.language), func(t *testing.T) {
@@ -73,7 +70,9 @@ func TestPages(t *testing.T) {
 				}
 				switch block.language {
 				case "console":
-					testTranscript(t, standIns(t), block.text)
+					testTranscript(t, block)
+				case "go":
+					testGoProgram(t, block.text)
 				case "sql":
 					testSQL(t, standIns(t), block.text)
 				default:
@@ -121,6 +120,17 @@ func testSQL(t *testing.T, dir, text string) {
 			t.Errorf("%d rows changed by %s", n, statement)
 		}
 	}
+}
+
+// testGoProgram compiles a program and runs it. dlock must then know its lock.
+func testGoProgram(t *testing.T, source string) {
+	dir := t.TempDir()
+	source = withServices(t, dir, source)
+	if err := os.WriteFile(filepath.Join(dir, "main.go"), []byte(source), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	wantExit(t, exec.Command("go", "run", filepath.Join(dir, "main.go")), 0)
+	paste(t, dir, dir, "dlock inspect -b "+submatches(source, `Open\((".*")\)`)[0]+" | grep ' ok '")
 }
 
 // localLocks is the lock service of pages that name none.

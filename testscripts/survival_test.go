@@ -107,34 +107,27 @@ type survival struct {
 
 // measure returns the rows of this service.
 func (s *survival) measure(service string, hasLease bool) string {
-	var crash sync.WaitGroup
-	var rivalRow string
-	if name, rival := s.rival(service); rival != nil && *measureSurvival {
-		crash.Go(func() {
-			rivalRow = fmt.Sprintf("| %s | %s | | | | %.2f |\n", service, name, s.afterKill(rival).Seconds())
-		})
-	}
 	rows := fmt.Sprintf("| %s | dlock run %s |\n", service, s.measureProgram(filepath.Join(binDir, "dlock"), hasLease))
 	if *speedAgainst != "" {
 		rows += fmt.Sprintf("| %s | other dlock run %s |\n", service, s.measureProgram(*speedAgainst, hasLease))
 	}
-	crash.Wait()
-	return rows + rivalRow
+	if name, rival := s.rival(service); rival != nil && *measureSurvival {
+		rows += fmt.Sprintf("| %s | %s | | | | %.2f |\n", service, name, s.medianAfterKill(rival).Seconds())
+	}
+	return rows
 }
 
 // measureProgram returns the figures of one dlock.
 func (s *survival) measureProgram(program string, hasLease bool) string {
 	s.program = program
-	var crash sync.WaitGroup
-	var afterKill time.Duration
-	if *measureSurvival {
-		crash.Go(func() { afterKill = s.afterKill(s.run(s.url)) })
-	}
 	outages := "| | |"
 	if hasLease {
 		outages = s.outages()
 	}
-	crash.Wait()
+	var afterKill time.Duration
+	if *measureSurvival { // after the outages, whose many jobs load the machine
+		afterKill = s.medianAfterKill(s.run(s.url))
+	}
 	return fmt.Sprintf("%s | %.2f", outages, afterKill.Seconds())
 }
 
@@ -152,6 +145,15 @@ func (s *survival) rival(service string) (string, wrapper) {
 // run returns a dlock run with a new lock.
 func (s *survival) run(url string) wrapper {
 	return wrapper{s.program, "run", "-b", url, fmt.Sprint("j", s.names.Add(1)), "--"}
+}
+
+func (s *survival) medianAfterKill(w wrapper) time.Duration {
+	times := make([]time.Duration, 5)
+	for i := range times {
+		times[i] = s.afterKill(w)
+	}
+	slices.Sort(times)
+	return times[len(times)/2]
 }
 
 // afterKill returns the time from kill -9 of a holder to the start of its waiter's command.

@@ -33,11 +33,11 @@ func details(c *cobra.Command) string {
 		parts = append(parts, "## Description\n", helpAsMarkdown(c.Root(), rest))
 	}
 	if c.HasAvailableLocalFlags() {
-		parts = append(parts, "## Flags\n", flagTable(c.LocalFlags()))
+		parts = append(parts, "## Flags\n", ownFlags(c))
 		if c.DisableFlagParsing { // dlock flock parses its own flags, and has no global ones
 			parts = append(parts, "See also the [exit codes](exit-codes.md#dlock-flock).\n")
 		} else {
-			parts = append(parts, "See also the [global flags](global-flags.md), such as `--backend`, and the [exit codes](exit-codes.md).\n")
+			parts = append(parts, "See also the [global flags](global-flags.md) and [exit codes](exit-codes.md).\n")
 		}
 	}
 	if notes := flagNotes(c); notes != "" {
@@ -87,6 +87,23 @@ func codePattern(root *cobra.Command) *regexp.Regexp {
 func unindent(text string) string { return indented.ReplaceAllString(text, "") }
 
 func textBlock(text string) string { return "```text\n" + text + "\n```" }
+
+// ownFlags describes a command's flags. For acquire, it only names those whose description is the same as for run.
+func ownFlags(c *cobra.Command) string {
+	if c.Name() != "acquire" {
+		return flagTable(c.LocalFlags())
+	}
+	own, run := pflag.NewFlagSet("", pflag.ContinueOnError), commandOrRoot("run").LocalFlags()
+	var same []string
+	c.LocalFlags().VisitAll(func(f *pflag.Flag) {
+		if other := run.Lookup(f.Name); other != nil && !f.Hidden && flagRow(other) == flagRow(f) {
+			same = append(same, "`--"+f.Name+"`")
+		} else {
+			own.AddFlag(f)
+		}
+	})
+	return flagTable(own) + "\nThese flags work as in [`dlock run`](run.md#flags): " + strings.Join(same, ", ") + ".\n"
+}
 
 // flagTable lists flags in the groups and the order of the help.
 func flagTable(flags *pflag.FlagSet) string {

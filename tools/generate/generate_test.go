@@ -15,7 +15,7 @@ import (
 const top = "../.."
 
 func TestCheckedInFilesAreCurrent(t *testing.T) {
-	all, err := files()
+	all, err := files(top)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -44,7 +44,7 @@ func TestCheckedInFilesAreCurrent(t *testing.T) {
 
 // The page dlock(1) lists every variable that the help of a flag mentions.
 func TestPageHasEveryVariable(t *testing.T) {
-	all, err := files()
+	all, err := files(top)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-// Command generate writes the completion scripts, the manual pages and the reference. They are checked in, and a
+// Command generate writes the completion scripts, the manual pages, the reference and a chart. They are checked in, and a
 // test compares them with the command line.
 package main
 
@@ -27,7 +27,7 @@ func main() {
 }
 
 func run() error {
-	all, err := files()
+	all, err := files(".")
 	if err != nil {
 		return err
 	}
@@ -42,10 +42,17 @@ func run() error {
 	return nil
 }
 
-// files returns what is generated, by its path in the tree.
-func files() (map[string][]byte, error) {
+// files returns what is generated, by its path in the tree at top.
+func files(top string) (map[string][]byte, error) {
 	all, err := referencePages()
 	if err != nil {
+		return nil, err
+	}
+	measurements, err := os.ReadFile(filepath.Join(top, "docs/measurements.md"))
+	if err != nil {
+		return nil, err
+	}
+	if all["docs/images/speed.svg"], err = speedChart(string(measurements)); err != nil {
 		return nil, err
 	}
 	for shell, name := range completions {

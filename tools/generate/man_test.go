@@ -6,7 +6,7 @@ import (
 )
 
 func TestEveryPagePointsToTheManual(t *testing.T) {
-	all, err := files()
+	all, err := files(top)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -19,7 +19,7 @@ func TestEveryPagePointsToTheManual(t *testing.T) {
 }
 
 func TestExamplesAndOptionsComeBeforeNotes(t *testing.T) {
-	all, err := files()
+	all, err := files(top)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -33,7 +33,7 @@ func TestExamplesAndOptionsComeBeforeNotes(t *testing.T) {
 }
 
 func TestPagesExplainCommandsCronAndRareFlags(t *testing.T) {
-	all, err := files()
+	all, err := files(top)
 	if err != nil {
 		t.Fatal(err)
 	}

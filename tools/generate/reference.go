@@ -4,14 +4,12 @@ import (
 	"bytes"
 	"embed"
 	"fmt"
-	"slices"
 	"strings"
 	"text/template"
 
 	"github.com/spf13/cobra"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/services"
 	"github.com/dlock/dlock/cmd"
 	"github.com/dlock/dlock/internal/limited"
 )
@@ -29,7 +27,7 @@ var templates embed.FS
 // referencePages renders each template, and returns the pages by their paths in the tree.
 func referencePages() (map[string][]byte, error) {
 	all, err := template.New("").Funcs(template.FuncMap{
-		"synopsis": synopsis, "details": details, "flags": flagTable, "parameters": parameters,
+		"synopsis": synopsis, "details": details, "flags": flagTable,
 		"mib": func(size int) string { return fmt.Sprint(size>>20, " MiB") },
 	}).ParseFS(templates, "reference/*.tmpl")
 	if err != nil {
@@ -61,14 +59,4 @@ func commandOrRoot(name string) *cobra.Command {
 		}
 	}
 	return root
-}
-
-// parameters lists the parameters that a URL accepts. Each service names them when it refuses an unknown one.
-func parameters(url string) (string, error) {
-	_, err := services.Find(url)(url+"?unknown=1", backend.Settings{})
-	_, known, ok := strings.Cut(fmt.Sprint(err), "Known options: ")
-	if !ok {
-		return "", fmt.Errorf("%s does not list its parameters: %w", url, err)
-	}
-	return "`" + strings.Join(slices.Compact(slices.Sorted(strings.FieldsSeq(known))), "`, `") + "`", nil
 }

@@ -30,9 +30,10 @@ func TestReferenceIsComplete(t *testing.T) {
 	for _, name := range services.Names() {
 		want("scheme", name, page)
 	}
+	internalVariables := readText(t, "docs/development/edge-cases.md")
 	variable := `(?:Getenv\("|LookupEnv\("|env\(")([A-Z_0-9]+)"|"((?:DLOCK_|AWS_|PG)[A-Z_0-9]*[A-Z0-9])["=]`
 	for name := range inSource(t, variable, "cmd", "internal", "backend", "runner", "lock") {
-		want("variable", name, page)
+		want("variable", name, page+internalVariables)
 	}
 	printed, _ := fs.Glob(os.DirFS(top), "cmd/*.go")
 	printed = append(printed, "bench", "cmd/internal/show", "cmd/internal/job", "cmd/internal/ui", "backend/check.go")
@@ -70,13 +71,13 @@ func TestIndexHasEveryPageAndAlias(t *testing.T) {
 	}
 }
 
-// The example must be in an sh block, because TestPages in testscripts runs those.
+// The example must be in a console block, because TestPages in testscripts runs those.
 func TestEveryCommandHasAPageWithAnExample(t *testing.T) {
 	pages := readReference(t)
 	for _, c := range cmd.Root().Commands() {
-		example := regexp.MustCompile("```sh\n[^`]*" + c.CommandPath())
+		example := regexp.MustCompile("```console\n[^`]*" + c.CommandPath())
 		if !example.MatchString(pages[referenceDir+c.Name()+".md"]) {
-			t.Errorf("add an example to tools/generate/reference/%s.tmpl, and run: go generate", c.Name())
+			t.Errorf("add a transcript to tools/generate/reference/%s.tmpl, and run: go generate", c.Name())
 		}
 	}
 }

@@ -20,7 +20,7 @@ func TestServiceProblemIsShownOnce(t *testing.T) {
 	for _, f := range r.Check(suggest).Findings {
 		got = append(got, f.Line())
 	}
-	want := []string{"damaged: problem: too large", "misspelled: " + unknownName, "problem with the lock service: " + down}
+	want := []string{"damaged: problem: too large", "misspelled: " + unknownName("misspelled"), "problem with the lock service: " + down}
 	if !slices.Equal(got, want) {
 		t.Errorf("findings %q, want %q", got, want)
 	}
