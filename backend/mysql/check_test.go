@@ -23,7 +23,7 @@ func finds(t *testing.T, address string, level backend.Level, name, words string
 func TestCheckOfAGoodServer(t *testing.T) {
 	t.Parallel()
 	server := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=1")
-	checks := use(t, server.URL("d")+"?mode=pessimistic").Check(t.Context(), 30*time.Second)
+	checks := use(t, server.URL("d")).Check(t.Context(), 30*time.Second)
 	if len(checks) != 13 {
 		t.Errorf("%d checks: %+v", len(checks), checks)
 	}

@@ -51,7 +51,7 @@ func TestAdvice(t *testing.T) {
 		"no such database":      {server.URL("nowhere"), backend.ErrUnavailable, "this database does not exist"},
 		"a database of others":  {at("poor", "d"), backend.ErrDenied, "GRANT"},
 		"no table and no right": {at("poor", "missing"), backend.ErrDenied, "Ask an administrator to run: CREATE TABLE IF NOT EXISTS dlock_lock (ns VARBINARY(255)"},
-		"no right to write":     {at("reader", "there"), backend.ErrDenied, "GRANT SELECT, INSERT, UPDATE, DELETE"},
+		"no right to write":     {at("reader", "there"), backend.ErrDenied, "See docs/backends/mysql.md#permissions"},
 		"another table":         {server.URL("other"), backend.ErrUnavailable, "has other columns or keys"},
 		"no key":                {server.URL("nopk"), backend.ErrUnavailable, "has other columns or keys"},
 		"a narrow name":         {server.URL("narrow"), backend.ErrUnavailable, "has other columns or keys"},
