@@ -3,7 +3,6 @@
 package torture_test
 
 import (
-	"errors"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -16,7 +15,6 @@ import (
 	goredis "github.com/redis/go-redis/v9"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/backendtest/consultest"
 	"github.com/dlock/dlock/backend/backendtest/etcdtest"
 	"github.com/dlock/dlock/backend/backendtest/mysqltest"
 	"github.com/dlock/dlock/backend/backendtest/postgrestest"
@@ -78,31 +76,6 @@ func zooKeeperService(t *testing.T) (torture.Service, []torture.Fault) {
 	return behindRelays(t, s, server, func() error {
 		zktest.DeleteTree(t, client, "/x")
 		return nil
-	})
-}
-
-// consulService has sessions as short as the harness wants them.
-func consulService(t *testing.T) (torture.Service, []torture.Fault) {
-	server := consultest.Start(t)
-	s := torture.Service{Name: "consul", URL: server.URL() + "/x", Open: openService}
-	client := server.Client()
-	s.Leftovers = func() []string {
-		left := sweep(s.Open(s.URL))
-		b := s.Open(s.URL)
-		defer b.Close()
-		list, err := b.Inspect(t.Context())
-		for _, free := range list { // they only remember their last run
-			err = errors.Join(err, b.(backend.Forgetter).Forget(t.Context(), free.Name))
-		}
-		keys, _, err2 := client.KV().Keys("x", "", nil)
-		if err := errors.Join(err, err2); err != nil {
-			left = append(left, err.Error())
-		}
-		return append(left, keys...)
-	}
-	return behindRelays(t, s, server, func() error {
-		_, err := client.KV().DeleteTree("x", nil)
-		return err
 	})
 }
 
