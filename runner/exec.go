@@ -54,8 +54,12 @@ func explain(spec Spec, err error) error {
 // standard output, standard error and the descriptors fds, under the same numbers, but no other files.
 func StartAgainWith(name string, fds []int) (pid int, conn *os.File, err error) {
 	inheritedFiles()
-	inherited(fds).passOn()
-	defer inherited(fds).holdBack()
+	files := inherited{}
+	for _, fd := range fds {
+		files[fd] = identify(fd)
+	}
+	files.passOn()
+	defer files.holdBack()
 	path, err := ownExecutable()
 	if err != nil {
 		return 0, nil, err

@@ -86,7 +86,7 @@ type miniFlags struct {
 	killIn, renew, stopAfter, stopKill, stopEnd time.Duration
 	keep, log                                   string
 	crash, hang, cleanup, queue, stopOnFile     bool
-	killGuard                                   bool
+	killGuard, reuseFD                          bool
 	moreLocks                                   int
 }
 
@@ -101,6 +101,7 @@ func parseMini(args []string) *miniFlags {
 	f.BoolVar(&m.hang, "hang", false, "after Wait, hang like a release that gets no answer")
 	f.BoolVar(&m.cleanup, "cleanup", false, "ask for a cleanup process")
 	f.BoolVar(&m.killGuard, "kill-guard", false, "kill the first guard process before Start")
+	f.BoolVar(&m.reuseFD, "reuse-fd", false, "give the guard's socket the number of a file that was open during StartGuard")
 	f.BoolVar(&m.queue, "queue", false, "wait for a signal before Start, like a run whose lock is busy")
 	f.BoolVar(&m.stopOnFile, "stop-on-file", false, "call Stop when the file LOG.stop exists")
 	f.IntVar(&m.moreLocks, "more-locks", 0, "keep so many other files open before the one to lock")
@@ -183,7 +184,11 @@ func mini(args []string) int {
 		m.spec.Kill = in(patience) // a busy machine may take long to start the command
 	}
 	m.write(record{Start: true})
-	m.spec.Guard = StartGuard()
+	if m.reuseFD {
+		m.spec.Guard = startGuardOnReusedDescriptor()
+	} else {
+		m.spec.Guard = StartGuard()
+	}
 	defer m.spec.Guard.Close()
 	if m.cleanup {
 		if err := m.spec.Guard.SetCleanup(cleanupInput(m.log, m.spec.Mark)); err != nil {
