@@ -2,7 +2,6 @@ package runner
 
 import (
 	"os"
-	"slices"
 	"strconv"
 
 	"golang.org/x/sys/unix"
@@ -56,7 +55,7 @@ func (files inherited) passOn() {
 	}
 }
 
-// openFiles returns the open descriptors above 2, in ascending order.
+// openFiles returns the open descriptors above 2.
 func openFiles() []int {
 	dir, err := os.Open("/dev/fd")
 	if err != nil {
@@ -70,6 +69,5 @@ func openFiles() []int {
 			fds = append(fds, fd)
 		}
 	}
-	slices.Sort(fds)
 	return fds
 }
