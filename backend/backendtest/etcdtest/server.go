@@ -12,12 +12,14 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/daemon"
+	"github.com/dlock/dlock/backend/backendtest/internal/cleanenv"
 )
 
 const install = "make test BACKEND=etcd"
@@ -114,7 +116,8 @@ func (s *Server) clientURL() string {
 }
 
 func (s *Server) launch() {
-	s.Daemon = daemon.Start(s.t, filepath.Join(s.dir, "log"), daemon.Find(s.t, "etcd", install), s.args...)
+	program, args := cleanenv.Command("ETCD_", daemon.Find(s.t, "etcd", install), s.args...)
+	s.Daemon = daemon.Start(s.t, filepath.Join(s.dir, "log"), program, args...)
 }
 
 // await waits until the server has a leader and answers.
@@ -192,7 +195,8 @@ func (s *Server) Secure(password, prefix string) {
 func (s *Server) Ctl(args ...string) *exec.Cmd {
 	s.t.Helper()
 	c := exec.Command(daemon.Find(s.t, "etcdctl", install), append([]string{"--endpoints", s.Addr()}, args...)...)
-	c.Env = append(os.Environ(), "ETCDCTL_API=3")
+	isUsers := func(variable string) bool { return strings.HasPrefix(variable, "ETCDCTL_") }
+	c.Env = append(slices.DeleteFunc(os.Environ(), isUsers), "ETCDCTL_API=3")
 	return c
 }
 

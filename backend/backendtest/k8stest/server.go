@@ -19,6 +19,7 @@ import (
 	"testing"
 
 	"github.com/dlock/dlock/backend/backendtest/daemon"
+	"github.com/dlock/dlock/backend/backendtest/internal/cleanenv"
 	"github.com/dlock/dlock/backend/backendtest/internal/startup"
 )
 
@@ -46,9 +47,10 @@ func Start(t testing.TB) *Server {
 	t.Helper()
 	s := &Server{t: t, port: daemon.FreePort(t, 1, 2), dir: daemon.Dir(t)}
 	etcd := "http://" + s.addr(1)
-	daemon.Start(t, s.file("etcd.log"), daemon.Find(t, "etcd", "make test BACKEND=etcd"), "--data-dir="+s.file("etcd"), "--unsafe-no-fsync",
+	program, args := cleanenv.Command("ETCD_", daemon.Find(t, "etcd", "make test BACKEND=etcd"), "--data-dir="+s.file("etcd"), "--unsafe-no-fsync",
 		"--listen-client-urls="+etcd, "--advertise-client-urls="+etcd, "--listen-peer-urls=http://"+s.addr(2),
 		"--initial-advertise-peer-urls=http://"+s.addr(2), "--initial-cluster=default=http://"+s.addr(2))
+	daemon.Start(t, s.file("etcd.log"), program, args...)
 	daemon.Certificate(t, s.file("cert"), s.file("key"))
 	s.Tokens(Admin)
 	s.args = []string{

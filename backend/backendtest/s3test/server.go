@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/dlock/dlock/backend/backendtest/daemon"
+	"github.com/dlock/dlock/backend/backendtest/internal/cleanenv"
 	"github.com/dlock/dlock/backend/backendtest/internal/startup"
 	"github.com/dlock/dlock/internal/integration/goserver"
 )
@@ -57,8 +58,9 @@ func Start(t testing.TB, args ...string) *Server {
 
 func (s *Server) launch() {
 	s.t.Helper()
-	args := s.command()
-	s.Daemon = daemon.Start(s.t, filepath.Join(s.dir, "log"), args[0], args[1:]...)
+	command := s.command()
+	program, args := cleanenv.Command(variablePrefix[s.kind], command[0], command[1:]...)
+	s.Daemon = daemon.Start(s.t, filepath.Join(s.dir, "log"), program, args...)
 	startup.Await(s.t, "the S3 server", s.Daemon, s.ready)
 }
 

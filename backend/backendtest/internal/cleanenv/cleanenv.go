@@ -1,0 +1,23 @@
+// Package cleanenv hides the user's variables from the programs that a test helper starts. Variables such as PGHOSTADDR or
+// ETCD_CONFIG_FILE would lead them to the user's servers or data, and the tests of other modules don't clear them.
+package cleanenv
+
+import (
+	"os"
+	"slices"
+	"strings"
+)
+
+// Command returns a command that runs program without the variables whose names begin with prefix.
+func Command(prefix, program string, args ...string) (string, []string) {
+	var options []string
+	for _, variable := range os.Environ() {
+		if name, _, _ := strings.Cut(variable, "="); strings.HasPrefix(name, prefix) {
+			options = append(options, "-u", name)
+		}
+	}
+	if options == nil {
+		return program, args
+	}
+	return "env", slices.Concat(options, []string{program}, args)
+}
