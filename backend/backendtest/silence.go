@@ -8,6 +8,7 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/backendtest/relay"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 // renewalLeavesSilentConnections lets all open connections of a holder fall silent, as they do when a firewall forgets them.
@@ -37,21 +38,25 @@ func renewalLeavesSilentConnections(t *testing.T, e *env) {
 		requests.Go(func() { _, _ = b.Inspect(t.Context(), "j") }) // a failure only leaves one connection fewer
 	}
 	requests.Wait()
+	pace := h.Grant().Lease.RetryEvery()
 	for _, p := range paths {
 		p.endpoint.Route(p.server)
 		p.link.Hole()
+		// After a slow answer, the client needs longer to tell silence from slowness. A holder would keep trying meanwhile,
+		// but this test has only a few tries. With a short lease, that delay can stop a job (docs/reference/outages.md).
+		pace = retry.Timeout(p.endpoint.Addr(), pace)
 	}
 
-	renewBesideHangingTries(t, h)
+	renewBesideHangingTries(t, h, pace)
 	for _, p := range paths {
 		p.link.Pass()
 	}
 	MustRelease(t, h)
 }
 
-// renewBesideHangingTries overlaps renewals at a holder's pace until one succeeds. It replaces those that fail, but lets
+// renewBesideHangingTries overlaps renewals at this pace until one succeeds. It replaces those that fail, but lets
 // only a few hang, and gives them no timeout.
-func renewBesideHangingTries(t *testing.T, h backend.Hold) {
+func renewBesideHangingTries(t *testing.T, h backend.Hold, pace time.Duration) {
 	const maxHanging = 3
 	var tries sync.WaitGroup
 	defer tries.Wait()
@@ -62,7 +67,7 @@ func renewBesideHangingTries(t *testing.T, h backend.Hold) {
 	for hanging := 0; ; {
 		select {
 		case <-next:
-			next = time.After(h.Grant().Lease.RetryEvery())
+			next = time.After(pace)
 			if hanging < maxHanging {
 				hanging++
 				tries.Go(func() {
