@@ -2,6 +2,7 @@ package cmd
 
 import (
 	"cmp"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -22,7 +23,6 @@ func TestVariablesOfSettings(t *testing.T) {
 		"DLOCK_NAMESPACE=":      func(_ *ui.Printer, t target.Target) bool { return t.Namespace == "" && t.NamespaceSet && t.Doubtful },
 		"DLOCK_NAMESPACE=\x01":  nil,
 	} {
-		withoutVariables(t)
 		name, value, _ := strings.Cut(variable, "=")
 		t.Setenv(name, value)
 		t.Setenv("DLOCK_BACKEND", "file:///locks")
@@ -32,12 +32,12 @@ func TestVariablesOfSettings(t *testing.T) {
 		if err = cmp.Or(refused, err); (want == nil) != (err != nil) || (want != nil && !want(a.ui, found)) {
 			t.Errorf("%q: %+v, %v", variable, found, err)
 		}
+		os.Unsetenv(name)
 	}
 }
 
 // A check under cron has no --outage, but gets the variables of its crontab.
 func TestOnlyTheCheckOfInspectReadsTheOutage(t *testing.T) {
-	withoutVariables(t)
 	t.Setenv("DLOCK_OUTAGE", "2m")
 	for flag, want := range map[string]time.Duration{"--check": 2 * time.Minute, "--json": 0} {
 		flags := newInspectCmd(quietApp(), nil).Flags()

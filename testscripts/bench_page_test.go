@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/dlock/dlock/internal/integration"
 )
 
 // TestBenchPage measures one service of each kind side by side, and opens the page of
@@ -57,6 +59,7 @@ func TestBenchPage(t *testing.T) {
 func browse(t *testing.T, dir string, args ...string) string {
 	t.Helper()
 	c := exec.Command("chromium", append([]string{"--headless", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--user-data-dir=" + dir + "/profile"}, args...)...)
+	c.Env = append(os.Environ(), integration.OwnHome(t, dir)...)
 	out, err := c.Output()
 	if err != nil {
 		t.Fatalf("%v; to install it: apt-get install chromium", err)

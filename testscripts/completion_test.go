@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/dlock/dlock/backend/backendtest"
+	"github.com/dlock/dlock/internal/integration"
 )
 
 // TestShellsComplete presses the tab key in real shells.
@@ -24,7 +25,7 @@ func TestShellsComplete(t *testing.T) {
 		dir := standIns(t)
 		tmux := func(args ...string) string {
 			c := exec.Command("tmux", append([]string{"-f", os.DevNull, "-S", filepath.Join(dir, "tmux")}, args...)...)
-			c.Dir, c.Env = dir, append(shell(dir, dir, "").Env, "HOME="+dir)
+			c.Dir, c.Env = dir, append(shell(dir, dir, "").Env, integration.OwnHome(t, dir)...)
 			out, err := c.CombinedOutput()
 			if err != nil {
 				t.Fatalf("tmux %v: %v: %s", args, err, out)

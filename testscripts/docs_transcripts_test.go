@@ -9,14 +9,16 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/internal/calendar"
+	"github.com/dlock/dlock/internal/integration"
 )
 
 // testTranscript types the commands of a console block into a terminal, and compares their output with the page. The user's
 // programs, such as backup.sh, run the shell code in $JOB.
 func testTranscript(t *testing.T, block codeBlock) {
 	dir := standInsThatRun(t, `eval "$JOB"`)
-	c := shell(dir, dir, block.files+`mkdir -m 700 "$HOME/locks"; unset CI TZ CRON_TZ; stty -echo
+	c := shell(dir, dir, block.files+`mkdir -m 700 "$HOME/locks"; stty -echo
 		TERM=vt100 PS1='[exit code $?] ' exec bash --noprofile --norc --noediting -i`)
+	c.Env = append(c.Env, integration.OwnHome(t, dir)...)
 	user := startReader(t, c, 500) // no column depends on the length of a name
 	// No job may end, and no new period may begin, however late or slowly the test runs.
 	distantHour := (time.Now().In(calendar.SystemZone()).Hour() + 12) % 24

@@ -137,12 +137,13 @@ func newTmux(t *testing.T, columns, rows int) *tmux {
 	m := &tmux{t: t, dir: t.TempDir()}
 	m.socket = filepath.Join(m.dir, "tmux")
 	rc := filepath.Join(m.dir, "rc")
-	if err := os.WriteFile(rc, []byte("PS1='rea''dy> '\nunset HISTFILE\n"), 0o600); err != nil {
+	if err := os.WriteFile(rc, []byte("PS1='rea''dy> '\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	cmd := m.command("-f", "/dev/null", "new-session", "-d", "-x", strconv.Itoa(columns), "-y", strconv.Itoa(rows),
 		"bash", "--noprofile", "--rcfile", rc, "-i")
-	cmd.Env = append(os.Environ(), "DLOCK_BACKEND=file://"+m.locks(), "LC_ALL=C.UTF-8", "TERM=xterm", "NO_COLOR=")
+	cmd.Env = append(os.Environ(), "DLOCK_BACKEND=file://"+m.locks(), "LC_ALL=C.UTF-8", "TERM=xterm")
+	cmd.Env = append(cmd.Env, integration.OwnHome(t, m.dir)...)
 	cmd.Dir = m.dir
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("tmux: %v\n%s", err, out)

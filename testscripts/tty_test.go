@@ -36,13 +36,14 @@ func newTerminal(t *testing.T) *terminal {
 	term := &terminal{t: t, dir: t.TempDir()}
 	rc := filepath.Join(term.dir, "rc")
 	// The prompt is split, so that the echo of the typed line does not look like a prompt.
-	if err := os.WriteFile(rc, []byte("PS1='rea''dy> '\nunset HISTFILE\nbind 'set enable-bracketed-paste off'\n"), 0o600); err != nil {
+	if err := os.WriteFile(rc, []byte("PS1='rea''dy> '\nbind 'set enable-bracketed-paste off'\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	shell := exec.Command("bash", "--noprofile", "--rcfile", rc, "-i")
 	shell.Dir = term.dir
 	shell.Env = append(os.Environ(), "PATH="+binDir+":"+os.Getenv("PATH"), "TERM=vt100",
 		"DLOCK_BACKEND=file://"+filepath.Join(term.dir, "locks"))
+	shell.Env = append(shell.Env, integration.OwnHome(t, term.dir)...)
 	tty, err := pty.StartWithSize(shell, &pty.Winsize{Rows: 24, Cols: 200})
 	if err != nil {
 		t.Fatal(err)

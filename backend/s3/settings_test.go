@@ -20,21 +20,16 @@ import (
 	"github.com/dlock/dlock/internal/workdir"
 )
 
-// TestMain keeps the settings of this machine away from the tests, and their requests away from Amazon.
+// TestMain keeps the tests' requests away from Amazon.
 func TestMain(m *testing.M) {
-	for _, v := range os.Environ() {
-		if name, _, _ := strings.Cut(v, "="); strings.HasPrefix(name, "AWS_") || strings.EqualFold(name, "NO_PROXY") {
-			os.Unsetenv(name)
-		}
-	}
+	os.Unsetenv("NO_PROXY")
+	os.Unsetenv("no_proxy")
 	nowhere := httptest.NewServer(http.NotFoundHandler())
 	defer nowhere.Close()
 	for _, name := range []string{"HTTPS_PROXY", "AWS_EC2_METADATA_SERVICE_ENDPOINT", "AWS_ENDPOINT_URL_STS", "AWS_ENDPOINT_URL_SSO", "AWS_ENDPOINT_URL_SSO_OIDC"} {
 		os.Setenv(name, nowhere.URL)
 	}
 	os.Setenv("AWS_EC2_METADATA_DISABLED", "true")
-	os.Setenv("AWS_CONFIG_FILE", os.DevNull)
-	os.Setenv("AWS_SHARED_CREDENTIALS_FILE", os.DevNull)
 	m.Run()
 }
 

@@ -19,13 +19,10 @@ type Gap struct {
 // gapsVariable holds the gaps as JSON. tools/test sets it to what the preparation has found.
 const gapsVariable = "DLOCK_TEST_GAPS"
 
-// gapsAtStart keeps the gaps for tests that clear dlock's variables.
-var gapsAtStart = os.Getenv(gapsVariable)
-
 // Gaps returns what this run of the tests goes without.
 func Gaps() (gaps []Gap, err error) {
 	// Reading the variable during a test makes go test drop its cached skip once the program is there.
-	text := cmp.Or(os.Getenv(gapsVariable), gapsAtStart, "[]")
+	text := cmp.Or(os.Getenv(gapsVariable), "[]")
 	if err := json.Unmarshal([]byte(text), &gaps); err != nil {
 		return nil, fmt.Errorf("%s: %w", gapsVariable, err)
 	}

@@ -1,5 +1,7 @@
 // Package integration is the switch for tests that need more than Go and the basic tools of the system. Such tests need
 // a server, root, a namespace, another program, or a long build. They run if DLOCK_INTEGRATION=1, as in "make test".
+//
+// Importing it also hides the user's settings from a package's tests.
 package integration
 
 import (
@@ -13,16 +15,11 @@ const (
 	module   = "github.com/dlock/dlock"
 )
 
-// setAtStart keeps the switch on for tests that clear dlock's variables.
-var setAtStart = isSet()
-
-func isSet() bool { return os.Getenv(variable) == "1" }
-
 // Enabled reports whether integration tests run. They always run in other modules, whose tests call the helpers of
 // backendtest and do not know the switch.
 func Enabled() bool {
-	// The cache of go test notices only variables that are read during a test, so isSet comes first.
-	return isSet() || setAtStart || inOtherModule()
+	// The cache of go test notices only variables that are read during a test.
+	return os.Getenv(variable) == "1" || inOtherModule()
 }
 
 func inOtherModule() bool {

@@ -38,12 +38,15 @@ func TestOnlyAGapExcusesAMissingServer(t *testing.T) {
 const testOfOtherModule = `package other
 
 import (
+	"os"
 	"testing"
 
 	"github.com/dlock/dlock/backend/backendtest/daemon"
 )
 
 func TestFind(t *testing.T) { daemon.Find(t, "no-such-server", "its installer") }
+
+func TestSettings(t *testing.T) { t.Log("the namespace is", os.Getenv("DLOCK_NAMESPACE")) }
 `
 
 func TestOtherModulesNeedNoSwitch(t *testing.T) {
@@ -66,8 +69,12 @@ func TestOtherModulesNeedNoSwitch(t *testing.T) {
 		}
 	}
 	c := exec.Command("go", "test", "-C", dir, "-vet=off", "-v")
-	c.Env = append(os.Environ(), "DLOCK_INTEGRATION=", "GOPROXY=off", "GOWORK=off")
-	if out, err := c.CombinedOutput(); err == nil || !strings.Contains(string(out), "to install it: its installer") {
+	c.Env = append(os.Environ(), "DLOCK_INTEGRATION=", "GOPROXY=off", "GOWORK=off", "DLOCK_NAMESPACE=shop", "TEST_IS_ISOLATED=")
+	out, err := c.CombinedOutput()
+	if !strings.Contains(string(out), "the namespace is shop") {
+		t.Errorf("the other module's variable was cleared: %q", out)
+	}
+	if err == nil || !strings.Contains(string(out), "to install it: its installer") {
 		t.Errorf("the missing server did not fail the test: %v: %q", err, out)
 	}
 }
