@@ -34,3 +34,20 @@ func TestGuardKillsAfterADescriptorWasReused(t *testing.T) {
 	_ = r.Process.Kill()
 	r.gone()
 }
+
+// ForkExec's own pipe gets a lower number than the output here, so Go moves it to the number after the output.
+func TestOutputCostsNoInheritedDescriptor(t *testing.T) {
+	t.Parallel()
+	r := newRun(t, "-output-fd 40", "sh", "-c", `for fd in 41 42 44 62; do test -e /dev/fd/$fd && printf "$fd "; done`)
+	output, extra := extraFile(t), extraFile(t)
+	files := []*os.File{40: output, 41: extra, 42: extra, 44: extra, 62: extra}
+	r.ExtraFiles = files[3:]
+	// There's no room for both a copy of the output and that pipe above the last descriptor.
+	r.Path = shell
+	r.Args = append([]string{"sh", "-c", `ulimit -n 64 && exec "$@"`, "sh"}, r.Args...)
+	r.launch()
+	r.finish()
+	if got, want := r.printed(output.Name()), "41 42 44 62 "; got != want {
+		t.Errorf("the command has the descriptors %q, want %q", got, want)
+	}
+}
