@@ -54,9 +54,9 @@ var (
 )
 
 // enter types a command, and agrees if it asks. Like a person, it lets a job in the background get its lock or join the queue
-// before it goes on. Such a job must run sleep.
+// before it goes on. Such a job must run sleep. A server needs no such wait, because dlock retries.
 func (user reader) enter(command string) (output string, exitCode int) {
-	inBackground, sleepers := strings.HasSuffix(command, "&"), 0
+	inBackground, sleepers := strings.Contains(command, "dlock ") && strings.HasSuffix(command, "&"), 0
 	if inBackground {
 		sleepers = user.sleepers()
 	}

@@ -12,10 +12,16 @@ import (
 	"github.com/dlock/dlock/internal/integration"
 )
 
-// testTranscript types the commands of a console block into a terminal, and compares their output with the page. The user's
-// programs, such as backup.sh, run the shell code in $JOB.
+// testTranscript types the commands of a console block into a terminal, and compares their output with the page.
+//
+// A block with a setup comment is an illustration, in which the user's programs, such as backup.sh, run the shell code in $JOB.
+// Any other block must work when it's pasted, and must not hold up the next one.
 func testTranscript(t *testing.T, block codeBlock) {
-	dir := standInsThatRun(t, `eval "$JOB"`)
+	isIllustration := len(block.setup) > 0
+	dir := emptyDir(t)
+	if isIllustration {
+		writeStandIns(t, dir, `eval "$JOB"`)
+	}
 	c := shell(dir, dir, block.files+`mkdir -m 700 "$HOME/locks"; stty -echo
 		TERM=vt100 PS1='[exit code $?] ' exec bash --noprofile --norc --noediting -i`)
 	c.Env = append(c.Env, integration.OwnHome(t, dir)...)
@@ -26,11 +32,33 @@ func testTranscript(t *testing.T, block codeBlock) {
 	for _, command := range block.setup {
 		user.enter(withServices(t, dir, anyTime.Replace(command)))
 	}
-	for _, step := range transcriptSteps(anyTime.Replace(block.text)) {
-		output, _ := user.enter(withServices(t, dir, step.command))
-		step.compare(t, output)
+	steps := transcriptSteps(anyTime.Replace(block.text))
+	var commands []string
+	for _, step := range steps {
+		commands = append(commands, step.command)
+	}
+	script := withServices(t, dir, strings.Join(commands, "\n")) // one call gives all commands the same servers
+	for i, command := range strings.Split(script, "\n") {
+		if command != pause { // enter waits for the job instead
+			output, _ := user.enter(command)
+			steps[i].compare(t, output)
+		}
+	}
+	if isIllustration {
+		return
+	}
+	for _, next := range submatches(script, `&\n(.*[^&\n])(?:\n|$)`) {
+		if next != pause {
+			t.Errorf("when pasted, %q races with the job before it; add %q", next, pause)
+		}
+	}
+	if locks, code := user.enter("dlock inspect"); code != 0 || strings.Contains(locks, "(dlock acquire") {
+		t.Errorf("a lock from dlock acquire is still held:\n%s", locks)
 	}
 }
+
+// pause gives a background job time to start when a reader pastes the whole block.
+const pause = "sleep 1"
 
 // transcriptStep is a command with the output that a page shows for it.
 type transcriptStep struct{ command, output string }
@@ -54,6 +82,8 @@ var (
 	// varying matches what differs between runs and machines: hosts, URLs, paths, tokens, versions, times, measurements and PIDs.
 	varying = regexp.MustCompile(`(app@)?web\d|\w+://\S+|[\w.]+:\d{4}|/(home|srv|var)/[\w./]+|\b[0-9a-f]{8}-[0-9a-f-]+|\d+\.\d+\.\S+|linux/\w+|` +
 		`\d{4}-\d\d-\d\d(T\S+)?|\d\d:[\d:]+|\bUTC\b|\b([\d.]+(µs|ms|s|m|h|d))+\b|\d+\.\d+|\d{3,}`)
+	// outageDetails matches what depends on the timing of an outage: its warnings, and the last error.
+	outageDetails = regexp.MustCompile(`dlock: warning: \w+: cannot renew the lock.*|(could not be renewed in time).*`)
 	// cutShort matches the end of a row of dlock inspect that has more details in a wider terminal.
 	cutShort    = regexp.MustCompile(`(?m) ago$`)
 	tableHeader = regexp.MustCompile(`(?m)^NAME  .*`)
@@ -63,7 +93,7 @@ var (
 // matches reports whether got is the page's output, apart from its layout and from what varies. "…" stands for omitted lines.
 func (s transcriptStep) matches(got string) bool {
 	words := func(text string) string {
-		return strings.Join(strings.Fields(text), " ")
+		return strings.Join(strings.Fields(outageDetails.ReplaceAllString(text, "$1")), " ")
 	}
 	if s.command == "echo $?" {
 		return words(got) == words(s.output)
