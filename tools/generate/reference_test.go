@@ -30,10 +30,9 @@ func TestReferenceIsComplete(t *testing.T) {
 	for _, name := range services.Names() {
 		want("scheme", name, page)
 	}
-	internalVariables := readText(t, "docs/development/edge-cases.md")
 	variable := `(?:Getenv\("|LookupEnv\("|env\(")([A-Z_0-9]+)"|"((?:DLOCK_|AWS_|PG)[A-Z_0-9]*[A-Z0-9])["=]`
 	for name := range inSource(t, variable, "cmd", "internal", "backend", "runner", "lock") {
-		want("variable", name, page+internalVariables)
+		want("variable", name, page)
 	}
 	printed, _ := fs.Glob(os.DirFS(top), "cmd/*.go")
 	printed = append(printed, "bench", "cmd/internal/show", "cmd/internal/job", "cmd/internal/ui", "backend/check.go")
