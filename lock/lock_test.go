@@ -17,6 +17,7 @@ import (
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/backendtest/memorytest"
 	"github.com/dlock/dlock/internal/boottime/virtualtime"
+	_ "github.com/dlock/dlock/internal/integration" // hides the user's settings
 )
 
 func memory() backend.Backend { return new(memorytest.Server).Open("") }

@@ -78,7 +78,6 @@ func TestVersionsSocket(t *testing.T) {
 
 // TestVersionsTLS connects in each mode, and waits for a notification through TLS.
 func TestVersionsTLS(t *testing.T) {
-	t.Parallel()
 	dir, err := os.MkdirTemp("", "dlock")
 	if err != nil {
 		t.Fatal(err)
@@ -94,6 +93,7 @@ func TestVersionsTLS(t *testing.T) {
 		}
 	}
 	server := postgrestest.Start(t, "ssl=on", "ssl_cert_file="+cert, "ssl_key_file="+key)
+	setEnvironment(t, "", nil) // the user may have ~/.postgresql/root.crt
 	misnamed := postgrestest.URL(fmt.Sprint("other:", server.Port), "d") + "?hostaddr=127.0.0.1&"
 	withBinding := "t"
 	if server.Number("SHOW server_version_num") < 110000 {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/dlock/dlock/backend/services"
 	"github.com/dlock/dlock/cmd"
+	_ "github.com/dlock/dlock/internal/integration" // hides the user's settings
 )
 
 // TestReferenceIsComplete looks in the reference for each flag, scheme, variable and JSON field of the source code.
