@@ -53,7 +53,7 @@ acl {
 // newClient returns a client of what listens at host:port.
 func newClient(t testing.TB, addr, token string) *api.Client {
 	t.Helper()
-	c, err := api.NewClient(&api.Config{Address: addr, Token: token, Transport: api.DefaultConfig().Transport})
+	c, err := api.NewClient(&api.Config{Scheme: "http", Address: addr, Token: token, Transport: api.DefaultConfig().Transport})
 	if err != nil {
 		t.Fatal(err)
 	}
