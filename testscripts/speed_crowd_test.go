@@ -22,7 +22,7 @@ import (
 	golock "github.com/dlock/dlock/lock"
 )
 
-// BenchmarkCrowd lets goroutines take turns at one lock, and prints the table of docs/development/performance.md. The aim is that 1,000
+// BenchmarkCrowd lets goroutines take turns at one lock, and prints figures for docs/development/performance.md. The aim is that 1,000
 // keep 0.8 of the rate of 10. "make speed-crowd" runs it.
 func BenchmarkCrowd(b *testing.B) {
 	var rows strings.Builder

@@ -31,7 +31,7 @@ const (
 	fleetRoundTrip = 20 * time.Millisecond
 )
 
-// BenchmarkFleet counts what a fleet costs its lock service, and prints a table of docs/development/performance.md.
+// BenchmarkFleet counts what a fleet costs its lock service, and prints figures for docs/development/performance.md.
 // "make speed-fleet" runs it.
 func BenchmarkFleet(b *testing.B) {
 	var table strings.Builder

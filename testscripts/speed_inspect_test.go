@@ -22,7 +22,7 @@ import (
 
 var inspectedNames = flag.Int("names", 10000, "number of locks in BenchmarkInspect")
 
-// BenchmarkInspect lists many locks for Prometheus, and prints a table of docs/development/performance.md.
+// BenchmarkInspect lists many locks for Prometheus, and prints figures for docs/development/performance.md.
 // "make speed-inspect" runs it.
 func BenchmarkInspect(b *testing.B) {
 	var table strings.Builder

@@ -42,7 +42,7 @@ var rivals = []struct {
 	{"Consul", "api.Lock", startConsulAPI},
 }
 
-// BenchmarkUncontended compares package lock with each rival, and prints a table of docs/development/performance.md. Each client takes
+// BenchmarkUncontended compares package lock with each rival, and prints figures for docs/development/performance.md. Each client takes
 // and releases a lock that nobody else wants.
 func BenchmarkUncontended(b *testing.B) {
 	var table strings.Builder
