@@ -3,7 +3,6 @@ package daemon
 import (
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -83,10 +82,16 @@ func lockPort(t testing.TB, port int) *os.File {
 	return f
 }
 
+// canListen keeps other tests from forking while it probes the port, since their child would occupy it until its exec.
+// It can't use net.Listen, which takes the same lock on macOS.
 func canListen(port int) bool {
-	l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))
-	if err == nil {
-		l.Close()
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
+	fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM, 0)
+	if err != nil {
+		return false
 	}
-	return err == nil
+	defer syscall.Close(fd)
+	_ = syscall.SetsockoptInt(fd, syscall.SOL_SOCKET, syscall.SO_REUSEADDR, 1) // as servers do, so closed connections don't count
+	return syscall.Bind(fd, &syscall.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}, Port: port}) == nil
 }
