@@ -1,7 +1,9 @@
 package mysqltest
 
 import (
+	"fmt"
 	"os/exec"
+	"strings"
 	"testing"
 
 	"github.com/dlock/dlock/backend/backendtest/daemon"
@@ -15,13 +17,27 @@ type flavor struct {
 	args, installArgs []string
 }
 
+// version is a cache key, so it omits warnings, which have timestamps. MariaDB prints one on hosts without a network card.
 func (f flavor) version(t testing.TB) []byte {
 	t.Helper()
-	version, err := exec.Command(f.server, "--no-defaults", "--version").CombinedOutput()
+	var stderr strings.Builder
+	cmd := exec.Command(f.server, "--no-defaults", "--version")
+	cmd.Stderr = &stderr
+	version, err := cmd.Output()
 	if err != nil {
-		t.Fatalf("%s: %v\n%s", f.server, err, version)
+		t.Fatalf("%s: %v\n%s", f.server, err, &stderr)
 	}
 	return version
+}
+
+// initialize creates an empty data directory. The installer deletes all temporary tables in tempDir, so no other server may use it.
+func (f flavor) initialize(dataDir, tempDir string) error {
+	cmd := exec.Command(f.installer, append(common(dataDir), f.installArgs...)...)
+	cmd.Env = append(cmd.Environ(), "TMPDIR="+tempDir)
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("%s: %w\n%s", f.installer, err, out)
+	}
+	return nil
 }
 
 func findFlavor(t testing.TB) flavor {

@@ -12,7 +12,6 @@ import (
 	"io"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -85,10 +84,7 @@ func (s *Server) install() {
 	s.t.Helper()
 	f := findFlavor(s.t)
 	empty := daemon.Cached(s.t, fmt.Sprintf("%s-%x", f.name, sha256.Sum256(f.version(s.t))), func(path string) error {
-		if out, err := exec.Command(f.installer, append(common(path), f.installArgs...)...).CombinedOutput(); err != nil {
-			return fmt.Errorf("%s: %w\n%s", f.installer, err, out)
-		}
-		return nil
+		return f.initialize(path, s.Dir)
 	})
 	if err := os.CopyFS(s.file("data"), os.DirFS(empty)); err != nil {
 		s.t.Fatal(err)
