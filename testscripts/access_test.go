@@ -70,9 +70,14 @@ func (c caller) wantDenied(t *testing.T, token string) {
 	} {
 		c.want(t, 77, strings.Fields(line)...)
 	}
-	if alarm := c.want(t, 0, "inspect", "--check", "--notify", "cat # "+uuid.NewString()); !strings.Contains(alarm, "the jobs cannot be checked") {
-		t.Errorf("the check sent %q", alarm)
-	}
+	t.Run("alarm", func(t *testing.T) {
+		// The check remembers this alarm in /var/lib/dlock. Without capabilities, file modes also apply to root.
+		check := withEmptyDir(t, "/var/lib", "setpriv", "--bounding-set=-all", "--inh-caps=-all", "dlock", "inspect", "--check", "--notify", "cat")
+		check.Dir, check.Env = "/", append(os.Environ(), "DLOCK_BACKEND="+c.url)
+		if alarm, err := check.CombinedOutput(); err != nil || !strings.Contains(string(alarm), "the jobs cannot be checked") {
+			t.Errorf("the check sent %q, %v", alarm, err)
+		}
+	})
 	metrics := filepath.Join(openDir(t), "locks.prom")
 	c.want(t, 77, "inspect", "--format", "prometheus", "--output", metrics)
 	if text, err := os.ReadFile(metrics); err != nil || !strings.HasSuffix(string(text), "} 0\n") || strings.Contains(string(text), "dlock_lock") {

@@ -22,6 +22,9 @@ func TestAction(t *testing.T) {
 	}
 	together(t, places, func(t *testing.T, url place) {
 		c := exec.Command("node", "../action/action.test.js")
+		if dir := filepath.Dir(machineFile); exists(dir) { // it may name a real server
+			c = withEmptyDir(t, dir, c.Args...)
+		}
 		c.Env = append(os.Environ(), "DLOCK_BACKEND="+url(t.TempDir(), 1))
 		if out, err := c.CombinedOutput(); err != nil {
 			t.Errorf("%v\n%s", err, out)
