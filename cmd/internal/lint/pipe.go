@@ -22,8 +22,8 @@ func (s *search) storesInput(stage *syntax.Stmt) bool {
 		if len(c.args) == 0 {
 			return false
 		}
-		copiesToFile := among(copyingPrograms, c.program()) && slices.ContainsFunc(stage.Redirs, s.savesOutput)
-		return copiesToFile || c.storesInput()
+		copiesInput := among(copyingPrograms, c.program()) && !splitValues(c.args[1:]).hasFileOperand()
+		return (copiesInput && slices.ContainsFunc(stage.Redirs, s.savesOutput)) || c.storesInput()
 	case *syntax.Subshell:
 		return s.listStoresInput(command.Stmts...)
 	case *syntax.Block:

@@ -9,7 +9,8 @@ var (
 	appendFlag = lazyRegexp(`^(-[a-z]*a[a-z]*|--a[a-z]*)$`)
 	outputFlag = lazyRegexp(`^(-[a-z0-9]*o|--output)$`)
 	decodeFlag = lazyRegexp(`^(-[a-z]*d[a-z]*|--(decrypt|decompress|dearmor|verify))$`) // empty input is then an error
-	keepsData  = lazyRegexp(`^(oflag=.*append|conv=.*notrunc)`)
+	keepsData  = lazyRegexp(`^(oflag=.*append|conv=.*notrunc|seek=)`)
+	switchFlag = lazyRegexp(`^(-[0-9acefknqv]+|--(armor|batch|encrypt|force|quiet|stdout|symmetric|yes))$`) // the filters' common flags without a value
 )
 
 // programStoresInput knows the common ways to replace a file or make a backup from standard input.
@@ -24,11 +25,13 @@ func programStoresInput(program string, args []string) bool {
 		return slices.ContainsFunc(args, namesFile) && !mayAppend
 	case "dd":
 		mayAppend := slices.ContainsFunc(args, keepsData().MatchString) || w.has(anyWord)
-		return namesFile(w.value("of")) && !namesFile(w.value("if")) && !mayAppend
+		readsInput := !w.has("if") || among(standardInput, w.value("if"))
+		return readsInput && namesFile(w.value("of")) && !mayAppend
 	case "age", "gpg", "gpg2", "zstd":
 		output := slices.IndexFunc(w, outputFlag().MatchString)
-		encodesInput := !slices.ContainsFunc(w, decodeFlag().MatchString) && w.value("--passphrase-fd") != "0"
-		return encodesInput && output >= 0 && namesFile(w.value(w[output]))
+		readsInput := !w.hasFileOperand() && w.value("--passphrase-fd") != "0"
+		decodes := slices.ContainsFunc(w, decodeFlag().MatchString)
+		return readsInput && !decodes && output >= 0 && namesFile(w.value(w[output]))
 	case "openssl":
 		return w.has("enc -encrypt aes-256-cbc") && !w.has("-d -in") && namesFile(w.value("-out"))
 	case "aws", "gcloud", "gsutil", "s3cmd":
@@ -93,4 +96,17 @@ func (w argumentWords) value(names string) string {
 		return rest[0]
 	}
 	return ""
+}
+
+// hasFileOperand reports whether a filter such as gzip is given a file, which it then reads instead of its input.
+func (w argumentWords) hasFileOperand() bool {
+	isValue := false
+	for _, word := range w {
+		isFlag := len(word) > 1 && word[0] == '-'
+		if !isFlag && !isValue && !among(standardInput, word) {
+			return true
+		}
+		isValue = isFlag && !switchFlag().MatchString(word)
+	}
+	return false
 }
