@@ -186,9 +186,7 @@ func signal(s syscall.Signal) func(int, *rand.Rand) {
 
 // pause stops a process for a while, in half of the cases for longer than its lease.
 func pause(pid int, random *rand.Rand) {
-	_ = syscall.Kill(pid, syscall.SIGSTOP)
-	time.Sleep(between(random, 0, longest))
-	_ = syscall.Kill(pid, syscall.SIGCONT)
+	suspend(between(random, 0, longest), pid)
 }
 
 // onDlock does something to a lock program. One whose guard is away, or is being struck,
@@ -275,13 +273,7 @@ func (r *run) freeze(p *process, token string) bool {
 	r.mu.Lock()
 	r.frozen[token] = began
 	r.mu.Unlock()
-	for _, pid := range tree {
-		_ = syscall.Kill(pid, syscall.SIGSTOP)
-	}
-	time.Sleep(longest)
-	for _, pid := range tree {
-		_ = syscall.Kill(pid, syscall.SIGCONT)
-	}
+	suspend(longest, tree...)
 	thawed := time.Now()
 	for anyLives(tree) && time.Since(thawed) < overrun {
 		time.Sleep(time.Millisecond)
