@@ -132,6 +132,7 @@ func Run(t testing.TB, c Config) Report {
 	if r.resource, err = resource.New(filepath.Join(dir, "resource")); err != nil {
 		t.Fatal(err)
 	}
+	resumer() // it lasts as long as the harness, so it must not count as a leak
 	before := leakable()
 	r.contend()
 	report := r.report()
