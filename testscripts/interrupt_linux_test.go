@@ -67,7 +67,8 @@ func init() {
 		return
 	}
 	leaveTerminal()
-	fmt.Println(exec.Command("sh", "-c", "trap '' INT; echo >&3; cat <&4").Run())
+	// It waits with a builtin: dash blocks signals while it forks, so a child could miss the signal for its group.
+	fmt.Println(exec.Command("sh", "-c", "trap '' INT; echo >&3; read -r _ <&4").Run())
 	os.Exit(0)
 }
 
