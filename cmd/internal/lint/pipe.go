@@ -22,7 +22,7 @@ func (s *search) storesInput(stage *syntax.Stmt) bool {
 		if len(c.args) == 0 {
 			return false
 		}
-		copiesInput := among(copyingPrograms, c.program()) && !splitValues(c.args[1:]).hasFileOperand()
+		copiesInput := among(copyingPrograms, c.program()) && !mayReadFile(c.program(), c.args[1:])
 		return (copiesInput && slices.ContainsFunc(stage.Redirs, s.savesOutput)) || c.storesInput()
 	case *syntax.Subshell:
 		return s.listStoresInput(command.Stmts...)

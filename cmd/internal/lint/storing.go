@@ -10,7 +10,6 @@ var (
 	outputFlag = lazyRegexp(`^(-[a-z0-9]*o|--output)$`)
 	decodeFlag = lazyRegexp(`^(-[a-z]*d[a-z]*|--(decrypt|decompress|dearmor|verify))$`) // empty input is then an error
 	keepsData  = lazyRegexp(`^(oflag=.*append|conv=.*notrunc|seek=)`)
-	switchFlag = lazyRegexp(`^(-[0-9acefknqv]+|--(armor|batch|encrypt|force|quiet|stdout|symmetric|yes))$`) // the filters' common flags without a value
 )
 
 // programStoresInput knows the common ways to replace a file or make a backup from standard input.
@@ -29,14 +28,13 @@ func programStoresInput(program string, args []string) bool {
 		return readsInput && namesFile(w.value("of")) && !mayAppend
 	case "age", "gpg", "gpg2", "zstd":
 		output := slices.IndexFunc(w, outputFlag().MatchString)
-		readsInput := !w.hasFileOperand() && w.value("--passphrase-fd") != "0"
+		readsInput := !mayReadFile(program, args) && w.value("--passphrase-fd") != "0"
 		decodes := slices.ContainsFunc(w, decodeFlag().MatchString)
 		return readsInput && !decodes && output >= 0 && namesFile(w.value(w[output]))
 	case "openssl":
 		return w.has("enc -encrypt aes-256-cbc") && !w.has("-d -in") && namesFile(w.value("-out"))
 	case "aws", "gcloud", "gsutil", "s3cmd":
-		afterSource := w.after("cp put").after(standardInput)
-		return slices.ContainsFunc(afterSource, namesFile) || afterSource.has(anyWord)
+		return slices.ContainsFunc(w.after("cp put").after(standardInput), mayNameObject)
 	case "az", "b2":
 		return w.after("upload upload-file upload-unbound-stream").has(standardInput)
 	case "azcopy":
@@ -66,6 +64,11 @@ const (
 func namesFile(arg string) bool {
 	special := isDevice(arg) || strings.HasPrefix(arg, "/sys/") || among(anyWord, arg)
 	return arg != "" && arg[0] != '-' && !special
+}
+
+// mayNameObject reports whether an argument can be the destination of an upload.
+func mayNameObject(arg string) bool {
+	return strings.HasPrefix(arg, "s3://") || strings.HasPrefix(arg, "gs://") || !Known(arg)
 }
 
 // argumentWords are a program's arguments, with NAME=VALUE as two words. The methods take alternatives that spaces separate.
@@ -98,15 +101,39 @@ func (w argumentWords) value(names string) string {
 	return ""
 }
 
-// hasFileOperand reports whether a filter such as gzip is given a file, which it then reads instead of its input.
-func (w argumentWords) hasFileOperand() bool {
-	isValue := false
-	for _, word := range w {
-		isFlag := len(word) > 1 && word[0] == '-'
-		if !isFlag && !isValue && !among(standardInput, word) {
+// mayReadFile reports whether a filter such as gzip may be given a file, which it then reads instead of its input.
+// The argument after an unknown flag could be one.
+func mayReadFile(filter string, args []string) bool {
+	flags := wrapper{valueFlags: filterValueFlags(filter)}
+	for i := 0; i < len(args); i++ {
+		switch {
+		case among(standardInput, args[i]):
+		case !strings.HasPrefix(args[i], "-"):
 			return true
+		case flags.valueFollows(args[i]):
+			i++
 		}
-		isValue = isFlag && !switchFlag().MatchString(word)
 	}
 	return false
+}
+
+// filterValueFlags returns a filter's common flags that take a value.
+func filterValueFlags(filter string) string {
+	switch filter {
+	case "age":
+		return "-i -o -R -r --identity --output --recipient --recipients-file"
+	case "gpg", "gpg2":
+		return "-f -o -R -r -u -z --cipher-algo --compress-algo --compress-level --default-key --digest-algo --encrypt-to " +
+			"--hidden-recipient --homedir --keyring --local-user --output --passphrase --passphrase-fd --passphrase-file " +
+			"--pinentry-mode --recipient --recipient-file --trust-model"
+	case "pigz":
+		return "-b -p --blocksize --processes"
+	case "pv":
+		return "-B -L -N -s --buffer-size --name --rate-limit --size"
+	case "xz":
+		return "-M -T --memlimit --threads"
+	case "zstd":
+		return "-D -o"
+	}
+	return ""
 }
