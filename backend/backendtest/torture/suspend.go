@@ -47,7 +47,8 @@ func markSuspended(pids []int, stopped bool) {
 	fmt.Fprintln(resumer(), line.String())
 }
 
-// resumer is the input of a shell that continues the processes on the last line it has read, once the harness is gone.
+// resumer starts a helper shell and returns its input. Each line lists the processes that are currently stopped.
+// When the harness exits, that input closes, and the shell sends SIGCONT to the processes on the last line.
 var resumer = sync.OnceValue(func() io.Writer {
 	cmd := exec.Command(shell, "-c", `while read -r line; do pids=$line; done; [ -z "$pids" ] || kill -CONT $pids`)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // out of Ctrl-C's reach
