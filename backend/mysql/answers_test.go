@@ -92,3 +92,24 @@ func TestErrorsAfterAChange(t *testing.T) {
 		}
 	}
 }
+
+// A server that has blocked a host sends this error instead of its greeting.
+func TestBlockedHost(t *testing.T) {
+	t.Parallel()
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer listener.Close()
+	go func() {
+		const answer = "\xff\x69\x04Host '10.0.0.1' is blocked because of many connection errors"
+		if c, err := listener.Accept(); err == nil {
+			_, _ = c.Write(append([]byte{byte(len(answer)), 0, 0, 0}, answer...)) // the test fails otherwise
+			c.Close()
+		}
+	}()
+	_, err = use(t, through(listener.Addr().String(), "")).connect(t.Context())
+	if !backend.Retryable(err) || !strings.Contains(err.Error(), "docs/backends/mysql.md#a-blocked-host") {
+		t.Errorf("got %v", err)
+	}
+}

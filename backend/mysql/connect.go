@@ -38,7 +38,7 @@ func (b *Backend) config() *mysql.Config {
 	if b.opts.Socket != "" {
 		c.Net, c.Addr = "unix", b.opts.Socket
 	}
-	c.InterpolateParams, c.MultiStatements, c.Logger = true, true, &mysql.NopLogger{}
+	c.InterpolateParams, c.MultiStatements = true, true
 	return c
 }
 
@@ -54,7 +54,7 @@ func (b *Backend) connect(ctx context.Context) (s *session, err error) {
 func (b *Backend) connectOnce(ctx context.Context) (*session, error) {
 	config := b.config()
 	s, err := b.logIn(ctx, config)
-	if err != nil && config.AllowFallbackToPlaintext && s.net.version != "" && errorNumber(err) == 0 && ctx.Err() == nil {
+	if config.AllowFallbackToPlaintext && s.failedAfterGreeting(ctx, err) {
 		config.TLS = nil // the server offers only versions or certificates that Go does not accept
 		s, err = b.logIn(ctx, config)
 	}
@@ -63,6 +63,9 @@ func (b *Backend) connectOnce(ctx context.Context) (*session, error) {
 		if second, failed := b.logIn(ctx, config); errorNumber(failed) != wrongPassword {
 			s, err = second, failed
 		}
+	}
+	if needsTLS := config.TLS != nil && !config.AllowFallbackToPlaintext; needsTLS && s.failedAfterGreeting(ctx, err) {
+		return nil, b.explainTLSLogin(config.TLS, err)
 	}
 	if err != nil {
 		return nil, b.translate(err)
@@ -74,6 +77,11 @@ func (b *Backend) connectOnce(ctx context.Context) (*session, error) {
 	return s, nil
 }
 
+// failedAfterGreeting reports whether a login has failed in a way that TLS may explain: neither by a timeout nor with an error number.
+func (s *session) failedAfterGreeting(ctx context.Context, err error) bool {
+	return err != nil && s.net.version != "" && errorNumber(err) == 0 && ctx.Err() == nil
+}
+
 // logIn opens a connection. After an error, the session only tells what the server has sent.
 func (b *Backend) logIn(ctx context.Context, config *mysql.Config) (*session, error) {
 	s := &session{b: b, net: &serverConn{}, opened: b.clock()}
@@ -82,16 +90,20 @@ func (b *Backend) logIn(ctx context.Context, config *mysql.Config) (*session, er
 		if err != nil {
 			return nil, err
 		}
+		s.net.setLinger(resetOnClose)
 		return s.net, nil
 	}
+	log := &refusalLog{}
+	config.Logger = log
 	connector, err := mysql.NewConnector(config)
 	if err == nil {
 		s.conn, err = connector.Connect(ctx)
 	}
-	if err == nil {
-		s.net.EndHandshake()
+	if err != nil {
+		return s, log.causeOf(err)
 	}
-	return s, err
+	s.net.EndHandshake()
+	return s, nil
 }
 
 // proxyVersion is what ProxySQL announces by default, whatever its servers have. It may accept a variable that they don't know,
@@ -161,10 +173,27 @@ type serverConn struct {
 	id       uint32
 }
 
+// Values for setLinger. While a server hangs, its kernel still accepts connections. The server later counts each one that was
+// closed as a broken handshake, and blocks the whole host after 100 (max_connect_errors). One that was reset has no address left
+// to blame. Once the server has spoken, it's the other way round: MySQL counts a reset in the middle of a login.
+const (
+	resetOnClose  = 0
+	closeNormally = -1
+)
+
+func (c *serverConn) setLinger(seconds int) {
+	if tcp, ok := c.Conn.Conn.(*net.TCPConn); ok {
+		_ = tcp.SetLinger(seconds) // fails only if the connection has ended
+	}
+}
+
 // Read implements net.Conn.
 func (c *serverConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
 	if c.version == "" && len(c.greeting) < 1024 {
+		if n > 0 {
+			c.setLinger(closeNormally)
+		}
 		c.greeting = append(c.greeting, p[:n]...)
 		c.parseGreeting()
 	}

@@ -106,6 +106,18 @@ func TestTooManyConnections(t *testing.T) {
 	backendtest.MustRelease(t, w.Hold(t))
 }
 
+// The message must say which limit the account has reached.
+func TestAccountHasTooManyConnections(t *testing.T) {
+	t.Parallel()
+	server := mysqltest.Start(t)
+	server.Do("CREATE USER one IDENTIFIED BY 'x' WITH MAX_USER_CONNECTIONS 1", "GRANT ALL ON d.* TO one")
+	url := "mysql://one:x@" + server.Addr() + "/d"
+	keep(t, use(t, url), exclusive("j")).renews(t) // the server now keeps its connection
+	if _, err := use(t, url).connect(t.Context()); !backend.Retryable(err) || !strings.Contains(err.Error(), "max_user_connections") {
+		t.Errorf("got %v", err)
+	}
+}
+
 // TestOldServers checks that dlock refuses servers that are too old.
 func TestOldServers(t *testing.T) {
 	t.Parallel()

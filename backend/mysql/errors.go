@@ -1,7 +1,6 @@
 package mysql
 
 import (
-	"crypto/tls"
 	"database/sql/driver"
 	"errors"
 	"fmt"
@@ -62,7 +61,7 @@ var serverErrors = []struct {
 	{[]uint16{1049}, backend.ErrUnavailable, true, "%s: this database does not exist"},
 	{[]uint16{1040}, backend.ErrUnavailable, false, "%s has too many connections (max_connections). Each running and each waiting job needs one"},
 	{[]uint16{1203}, backend.ErrUnavailable, false, "%s: this user has too many connections (max_user_connections). Each running and each waiting job needs one"},
-	{[]uint16{1226}, backend.ErrUnavailable, false, "%s: this user has reached a limit of the server"},
+	{[]uint16{1129}, backend.ErrUnavailable, false, "%s has blocked this host, including its other programs, after too many broken connections (error 1129). To unblock it, see docs/backends/mysql.md#a-blocked-host"},
 	{readOnlyErrors, backend.ErrUnavailable, false, readOnly},
 	{[]uint16{1021, 1114}, backend.ErrUnavailable, false, "%s: its disk is full"},
 	{[]uint16{lockWait, wouldWait}, backend.ErrUnavailable, false, "%s: another program has locked the row of this lock, or the whole table"},
@@ -103,10 +102,7 @@ func (b *Backend) translate(err error) error {
 		return e
 	}
 	e := backend.NetworkError(address, err)
-	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
 	switch {
-	case untrusted:
-		e.Msg += ". Name its authority with ?ca=FILE. For a certificate without a host name, add &ssl-mode=VERIFY_CA"
 	case errors.Is(err, mysql.ErrCleartextPassword):
 		return b.refuse(backend.ErrDenied, "%s asks for the password in clear text, as for IAM or LDAP. Use ?enable-cleartext-plugin=true with TLS")
 	case e.Kind != backend.ErrNoAnswer && (errors.Is(err, mysql.ErrInvalidConn) || errors.Is(err, driver.ErrBadConn)):
