@@ -82,7 +82,11 @@ func (o Options) logIn(ctx context.Context, config pgconn.Config, host pq.Config
 	case mode == pq.SSLModeAllow && (rejected || code(err) == protocolViolation && !refused(err)):
 		return try(config, true)
 	case mode == pq.SSLModePrefer && (encrypted && rejected || errors.Is(err, errTLS)):
-		return try(config, false)
+		conn, plainErr := try(config, false)
+		if plainErr != nil {
+			return nil, &fallbackError{withTLS: err, plain: plainErr}
+		}
+		return conn, nil
 	}
 	return conn, err
 }

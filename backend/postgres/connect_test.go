@@ -78,20 +78,12 @@ func TestVersionsSocket(t *testing.T) {
 
 // TestVersionsTLS connects in each mode, and waits for a notification through TLS.
 func TestVersionsTLS(t *testing.T) {
-	dir, err := os.MkdirTemp("", "dlock")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { os.RemoveAll(dir) })
+	dir, handOver := serverDir(t)
 	cert, key := filepath.Join(dir, "cert"), filepath.Join(dir, "key")
 	stranger := filepath.Join(dir, "stranger")
 	daemon.Certificate(t, stranger, key)
 	daemon.Certificate(t, cert, key)
-	if os.Geteuid() == 0 { // the server runs as another user
-		if out, err := exec.Command("chown", "-R", "nobody", dir).CombinedOutput(); err != nil {
-			t.Fatalf("%v\n%s", err, out)
-		}
-	}
+	handOver()
 	server := postgrestest.Start(t, "ssl=on", "ssl_cert_file="+cert, "ssl_key_file="+key)
 	setEnvironment(t, "", nil) // the user may have ~/.postgresql/root.crt
 	misnamed := postgrestest.URL(fmt.Sprint("other:", server.Port), "d") + "?hostaddr=127.0.0.1&"

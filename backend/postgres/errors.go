@@ -65,7 +65,7 @@ var serverErrors = []serverError{
 	{wrongPassword, backend.ErrDenied, true, "%s refuses this user name or password. Put both into ~/.pgpass, or into the URL and the URL into a file (--backend-file)"},
 	{insufficientPrivilege, backend.ErrDenied, true, "%s: this user lacks a permission that dlock needs"},
 	{readOnlyTransaction, backend.ErrUnavailable, false, readOnly},
-	{tooManyConnections, backend.ErrUnavailable, false, "%s has too many connections (max_connections). Each waiting process needs one, but not behind PgBouncer"},
+	{tooManyConnections, backend.ErrUnavailable, false, "%s has too many connections"},
 	{lockNotAvailable, backend.ErrUnavailable, false, "%s: another transaction has locked the row of this lock in the table dlock_lock"},
 	{"3F000", backend.ErrInvalid, true, "%s: this schema does not exist (?schema)"},
 	{"53100", backend.ErrUnavailable, false, "%s: its disk is full"},
@@ -78,7 +78,11 @@ var serverErrors = []serverError{
 func (b *Backend) translate(err error) error {
 	address := b.opts.address()
 	if answer, ok := errors.AsType[*pgconn.PgError](err); ok {
-		return b.fromServer(answer)
+		e := b.fromServer(answer)
+		if fallback, ok := errors.AsType[*fallbackError](err); ok && fallback.hidesCause() {
+			e.Msg = address + ": " + serverWords(fallback.withTLS) + ". Without TLS: " + answer.Message
+		}
+		return e
 	}
 	if _, tooLong := errors.AsType[*pgproto3.ExceededMaxBodyLenErr](err); tooLong {
 		err = errNotPostgreSQL
@@ -98,7 +102,7 @@ func (b *Backend) translate(err error) error {
 // fromServer finds the meaning of an error that the server sent. Each statement is a transaction, so an
 // error proves that nothing was changed. A pooler that lost the server does not know, and a session may be
 // terminated just after its commit.
-func (b *Backend) fromServer(err *pgconn.PgError) error {
+func (b *Backend) fromServer(err *pgconn.PgError) *backend.ServiceError {
 	address := b.opts.address()
 	e := &backend.ServiceError{
 		Msg: fmt.Sprintf("%s: %s", address, err.Message), Kind: backend.ErrUnavailable, Err: err,
@@ -112,6 +116,8 @@ func (b *Backend) fromServer(err *pgconn.PgError) error {
 	switch err.Code {
 	case insufficientPrivilege: // maybe on a schema or a function
 		e.Msg += " (" + err.Message + "). Let an administrator run: " + b.opts.setup()
+	case tooManyConnections: // only the server's words tell max_connections from the limit of a user or database
+		e.Msg += " (" + err.Message + "). See docs/backends/postgres.md#sharing-a-server"
 	case noPrimaryKey:
 		if b.wrote.Load() {
 			e.Msg, e.Final = address+": the table dlock_lock has lost its primary key, as during a restore. See docs/backends/postgres.md#restores-and-migrations", false
@@ -130,6 +136,26 @@ func (b *Backend) fromServer(err *pgconn.PgError) error {
 		e.Msg += ". Remove it from the URL, or have PgBouncer ignore it for all clients with ignore_startup_parameters"
 	}
 	return e
+}
+
+// fallbackError means that a login has failed with TLS, and then without. The second error decides what happens next.
+type fallbackError struct{ withTLS, plain error }
+
+func (e *fallbackError) Error() string { return e.plain.Error() }
+func (e *fallbackError) Unwrap() error { return e.plain }
+
+// hidesCause reports whether the second error may only say that the server demands TLS.
+func (e *fallbackError) hidesCause() bool {
+	mayDemandTLS := code(e.plain) == wrongUser || code(e.plain) == protocolViolation
+	return mayDemandTLS && serverWords(e.plain) != serverWords(e.withTLS)
+}
+
+// serverWords returns the server's message without the additions of pgconn, or the text of any other error.
+func serverWords(err error) string {
+	if answer, ok := errors.AsType[*pgconn.PgError](err); ok {
+		return answer.Message
+	}
+	return err.Error()
 }
 
 // code returns the SQLSTATE of an error, or "".

@@ -180,7 +180,7 @@ func TestNoConnectionLeft(t *testing.T) {
 		t.Fatalf("the second connection: %v", err)
 	}
 	defer second.end() // without a reference, the garbage collector would close it
-	if _, err := dial().connect(t.Context()); err == nil || !strings.Contains(err.Error(), "too many connections") {
+	if _, err := dial().connect(t.Context()); err == nil || !strings.Contains(err.Error(), `too many connections for role "job"`) {
 		t.Fatalf("the third connection: %v", err)
 	}
 	if _, err := h.Renew(t.Context()); err != nil {
