@@ -125,6 +125,9 @@ func (d *dialer) newClient(o *redis.Options) *redis.Client {
 	c := redis.NewClient(o)
 	c.AddHook(exchangeHook{d, o.Addr})
 	c.AddHook(afterCommand(explainFullServer))
+	if !d.exchanges.opts.allowGarnet {
+		c.AddHook(afterCommand(refuseGarnet))
+	}
 	return c
 }
 

@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"strings"
@@ -110,6 +111,12 @@ func (b *Backend) statePattern() string {
 		return `dlock:{*}` + plainMark + "*" + stateSuffix
 	}
 	return globSpecial.Replace(escape(b.opts.Namespace)) + ":{*}" + stateSuffix
+}
+
+// aclPattern matches the keys and channels of a namespace. Without one, it lacks the key of the lock itself.
+func aclPattern(namespace string) string {
+	prefix := globSpecial.Replace(escape(cmp.Or(namespace, "dlock")))
+	return strings.ReplaceAll(prefix, " ", "?") + ":*" // a rule can't contain a space
 }
 
 var globSpecial = strings.NewReplacer(`*`, `\*`, `?`, `\?`, `[`, `\[`, `]`, `\]`, `\`, `\\`)

@@ -24,7 +24,10 @@ const Memory = 30 * 24 * time.Hour
 const resubscribePause = 500 * time.Millisecond
 
 // NewNode returns a Node for one server. It connects when it is first used.
-func NewNode(opts Options) *Node { return &Node{New(opts)} }
+func NewNode(opts Options) *Node {
+	opts.allowGarnet = true
+	return &Node{New(opts)}
+}
 
 // Address returns the URL of the server without secrets.
 func (n *Node) Address() string { return n.b.opts.address() }
