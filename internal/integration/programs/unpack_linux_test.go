@@ -163,3 +163,18 @@ func TestPackageReplacesAnOldInstallation(t *testing.T) {
 	check(t, Bundles[0].CheckVersion())
 	wantServer(t, unpackedOutput)
 }
+
+func TestChosenServerIsNotReplaced(t *testing.T) {
+	useRepository(t)
+	Bundles[0].Server, Bundles[0].oldest = true, version{3, 10}
+	check(t, unpackDemo(io.Discard))
+	chosen := t.TempDir()
+	t.Setenv("PATH", chosen+":"+os.Getenv("PATH"))
+	t.Setenv("DLOCK_TEST_CHOSEN", chosen)
+	server := filepath.Join(chosen, Bundles[0].Names()[0])
+	check(t, os.WriteFile(server, []byte("#!/bin/sh\necho demo 3.9\n"), 0o755))
+	check(t, Bundles[0].CheckVersion())
+	if found, err := Find(filepath.Base(server)); found != server {
+		t.Errorf("found %q, %v", found, err)
+	}
+}
