@@ -103,7 +103,7 @@ func evalEach(ctx context.Context, client redis.Cmdable, s script, locks []lockK
 // were not sent, since the client library reports a refused connection for no single command.
 func exec(ctx context.Context, p redis.Pipeliner) error {
 	cmds, err := p.Exec(ctx)
-	if slices.ContainsFunc(cmds, func(c redis.Cmder) bool { return c.Err() != nil }) {
+	if !errors.Is(err, errGarnet) && slices.ContainsFunc(cmds, func(c redis.Cmder) bool { return c.Err() != nil }) {
 		return nil
 	}
 	return err
