@@ -129,6 +129,7 @@ func (j job) withRun(l line, run Run, call call) job {
 	j.Run = run
 	j.OtherUser = j.ofOtherUser
 	j.position = call.position
+	j.mayUsePipefail = l.mayUsePipefail(run.Command)
 	j.setting = call.setting.with(j.user)
 	if j.hasSchedules() {
 		j.mismatch = j.Period.StartedAt(j.starts)

@@ -68,7 +68,7 @@ func scriptStoresInput(text string) bool {
 	if len(text) > longestValue { // each nested ssh parses it again
 		return false
 	}
-	script, err := parseAs(syntax.LangBash, strings.NewReplacer(unknownWords, "${X}", unknownText, "${X}").Replace(text))
+	script, err := parsePartlyKnown(text)
 	s := search{variables: anyVariables}
 	return err == nil && s.listStoresInput(script.Stmts...)
 }

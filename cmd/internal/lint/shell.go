@@ -27,6 +27,11 @@ func parseAs(dialect syntax.LangVariant, command string) (*syntax.File, error) {
 	return syntax.NewParser(syntax.Variant(dialect)).Parse(strings.NewReader(command), "")
 }
 
+// parsePartlyKnown reads a script in which a variable stands for each part that isn't Known.
+func parsePartlyKnown(script string) (*syntax.File, error) {
+	return parseAs(syntax.LangBash, strings.NewReplacer(unknownWords, "${X}", unknownText, "${X}").Replace(script))
+}
+
 // lazyRegexp keeps the compilation out of every start of dlock.
 func lazyRegexp(pattern string) func() *regexp.Regexp {
 	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(pattern) })

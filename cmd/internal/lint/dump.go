@@ -1,0 +1,132 @@
+package lint
+
+import (
+	"slices"
+	"strings"
+
+	"mvdan.cc/sh/v3/syntax"
+)
+
+const (
+	dumpPrograms = "pg_dump pg_dumpall mysqldump mariadb-dump mongodump"
+
+	// blindReaders pass a dump on, load it or log it, and succeed even if it's incomplete. storesInput knows more of them.
+	blindReaders = copyingPrograms + " pbzip2 lbzip2 lzip lzop brotli zip 7z 7za gpg gpg2 age openssl base64 sed tee dd split psql mysql mariadb logger"
+
+	// blindFollowers are the commands after a dump's pipe that certainly don't test the result.
+	blindFollowers = "mv cp ln rm chmod chown echo date hostname exit"
+)
+
+func (c call) isDump() bool { return among(dumpPrograms, c.program()) }
+
+// dumpProblem warns if the shell of a periodic job pipes a database dump, whose exit code is then lost.
+// In doubt it finds nothing, because a needless warning stops a deployment that uses --strict.
+func (j job) dumpProblem() Problem {
+	shell := j.command().unwrapped()
+	text, _ := shell.shellText()
+	script, err := parsePartlyKnown(text)
+	if !j.Periodic || err != nil || j.mayUsePipefail {
+		return Problem{}
+	}
+	pipes := dumpPipes(script)
+	if len(pipes) == 0 || mayTestAfter(pipes[len(pipes)-1], script) {
+		return Problem{}
+	}
+	if calls := callsOf(script, anyVariables, j.setting, position{}); failsWhenHealthy(calls) || slices.ContainsFunc(calls, call.hidesShellCode) {
+		return Problem{}
+	}
+	p := Problem{Text: "the pipe hides the dump's exit code, so a failed dump counts as a success", Hint: "use pipefail: " + runPipefail}
+	switch {
+	case len(shell.args) < len(j.Command): // keep sudo and the like
+		p.Hint = "use pipefail: replace the job's shell with bash -o pipefail"
+	case strings.Contains(text, "'"):
+		p.Hint = moveIntoScript + runPipefailScript
+	}
+	last := script.Stmts[len(script.Stmts)-1]
+	if slices.ContainsFunc(pipes, func(pipe *syntax.BinaryCmd) bool { return !failsWith(last, pipe) }) {
+		p.Hint += ". Also add || exit after the pipe, or a later command hides its failure"
+	}
+	return p
+}
+
+var pipefailWords = lazyRegexp(`(?i)pipe_?fail|pipestatus|BASH_ENV`) // in bash's and zsh's spelling
+
+// mayUsePipefail reports whether a line or its job's command may see all exit codes of a pipe, perhaps through a startup file.
+func (l line) mayUsePipefail(command []string) bool {
+	texts := append([]string{l.rest, l.variables["SHELLOPTS"]}, command...)
+	return slices.ContainsFunc(texts, pipefailWords().MatchString) || l.variables["BASH_ENV"] != ""
+}
+
+// hidesShellCode reports whether a call may run code in its shell that lint can't see.
+func (c call) hidesShellCode() bool {
+	return among(". source eval trap", c.program()) || !Known(c.program())
+}
+
+// dumpPipes returns the pipes that begin with a dump, and in which nothing would notice its failure.
+func dumpPipes(script *syntax.File) (pipes []*syntax.BinaryCmd) {
+	syntax.Walk(script, func(node syntax.Node) bool {
+		pipe, ok := node.(*syntax.BinaryCmd)
+		if !ok || !isPipe(pipe) {
+			return true
+		}
+		stages := slices.Concat(stagesOf(pipe.X), stagesOf(pipe.Y))
+		if first, ok := simpleCall(stages[0]); ok && first.isDump() && !slices.ContainsFunc(stages[1:], mayTestInput) {
+			pipes = append(pipes, pipe)
+		}
+		return false
+	})
+	return pipes
+}
+
+func isPipe(c *syntax.BinaryCmd) bool { return c.Op == syntax.Pipe || c.Op == syntax.PipeAll }
+
+func stagesOf(statement *syntax.Stmt) []*syntax.Stmt {
+	if pipe, ok := statement.Cmd.(*syntax.BinaryCmd); ok && isPipe(pipe) {
+		return append(stagesOf(pipe.X), stagesOf(pipe.Y)...)
+	}
+	return []*syntax.Stmt{statement}
+}
+
+// simpleCall returns the program that a statement starts, behind any wrappers, unless it's a compound command or an assignment.
+func simpleCall(statement *syntax.Stmt) (call, bool) {
+	command, ok := statement.Cmd.(*syntax.CallExpr)
+	if !ok || len(command.Args) == 0 {
+		return call{}, false
+	}
+	return call{args: Variables(anyVariables).arguments(command.Args), variables: anyVariables}.unwrapped(), true
+}
+
+func mayTestInput(stage *syntax.Stmt) bool {
+	if c, ok := simpleCall(stage); ok && (among(blindReaders, c.program()) || c.onlyDropsLines()) {
+		return false
+	}
+	s := search{variables: anyVariables}
+	return !s.storesInput(stage)
+}
+
+// mayTestAfter reports whether anything after the pipe might look at what it has stored.
+func mayTestAfter(pipe *syntax.BinaryCmd, script *syntax.File) bool {
+	for node := range syntax.Preorder(script) {
+		statement, ok := node.(*syntax.Stmt)
+		if !ok || pipe.End().After(statement.Pos()) {
+			continue
+		}
+		switch statement.Cmd.(type) {
+		case *syntax.BinaryCmd, *syntax.Block, *syntax.Subshell: // their parts come next
+		default:
+			if c, ok := simpleCall(statement); !ok || !among(blindFollowers, c.program()) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// failsWith reports whether a statement is the pipe, or joins it to other commands with &&.
+func failsWith(statement *syntax.Stmt, pipe *syntax.BinaryCmd) bool {
+	c, ok := statement.Cmd.(*syntax.BinaryCmd)
+	if !ok || c.Op != syntax.AndStmt {
+		return c == pipe
+	}
+	return failsWith(c.X, pipe) || failsWith(c.Y, pipe)
+}

@@ -1,0 +1,111 @@
+package cmd
+
+import (
+	"strings"
+	"testing"
+)
+
+// hiddenDumps and checkedDumps have what follows a periodic job's name on each line.
+const hiddenDumps = `-c 'pg_dump shop | gzip >shop.gz'
+-c 'pg_dumpall | xz >>all.xz'
+-c 'cd /srv && sudo -u postgres nice -n 19 /usr/bin/pg_dump shop | gzip >new && mv new "db-$(date +\%F).gz"'
+-c "PGPASSWORD=x $HOME/bin/pg_dump $DB | zstd -o $DIR/db.zst"
+-c 'mysqldump shop | grep -v DEFINER | sed s/a/b/ | gpg -e -r ops >db.gpg'
+-c 'mariadb-dump shop | egrep -iv -e "^--" | ssh far "cat >db"'
+-c 'mongodump --archive | aws s3 cp - s3://b/db || exit 1'
+-c 'mongodump --out db 2>&1 | tee -a log'
+-c 'set -e; test -d /backup; time pg_dump shop | psql copy'
+-c 'for db in a b; do pg_dump $db | gzip >$db.gz; done'
+-c '(pg_dump shop | gzip >new); chmod 600 new'
+-- bash -euc 'pg_dump shop | restic backup --stdin'
+-- sudo -u postgres /bin/sh -c 'pg_dump shop | gzip >shop.gz'`
+
+const checkedDumps = `-- pg_dump -f shop.sql shop
+-c 'pg_dump shop >new && gzip new'
+-c 'tar c /srv | gzip >srv.gz'
+-c 'echo pg_dump | tee out'
+-c 'command -v pg_dump | tee out'
+-c '$DUMP shop | gzip >shop.gz'
+-- bash -o pipefail -c 'pg_dump shop | gzip >shop.gz'
+-- bash -c 'set -euo pipefail; pg_dump shop | gzip >shop.gz'
+-- zsh -o PIPE_FAIL -c 'pg_dump shop | gzip >shop.gz'
+-- env SHELLOPTS=pipefail bash -c 'pg_dump shop | gzip >shop.gz'
+-- bash -c 'pg_dump shop | gzip >shop.gz; exit ${PIPESTATUS[0]}'
+-- bash -c '. ./strict.sh; pg_dump shop | gzip >shop.gz'
+-- bash -c 'pg_dump shop | gzip >new && [[ -s new ]] && mv new shop.gz'
+-c "$PREPARE; pg_dump shop | gzip >shop.gz"
+-c 'trap ./verify EXIT; pg_dump shop | gzip >shop.gz'
+-c 'pg_dump shop | gzip >new && ./verify new && mv new shop.gz'
+-c 'pg_dump shop | gzip >new; exit $(./verify new)'
+-c 'pg_dump shop | gzip >new; zcat new | tail -n 5 | grep -q complete'
+-c '{ pg_dump shop || touch failed; } | gzip >shop.gz'
+-c 'pg_dump shop | ./upload.sh'
+-c 'pg_dump -Fc shop | pg_restore -d copy'
+-c 'pg_dump -s shop | diff - schema.sql'
+-c 'pg_dump shop | ssh far "cat >new && test -s new && mv new db"'
+-c 'pg_dump shop | head -n 20 >sample'
+-c 'pg_dump shop | grep COPY >tables'
+-c 'pg_dump shop | grep -qv COPY'
+-c 'ls -t | head -n 1 >last && pg_dump shop | gzip >shop.gz'`
+
+func TestLintWarnsOfHiddenDumps(t *testing.T) {
+	for commands, want := range map[string]string{hiddenDumps: "warning: j: the pipe hides the dump's exit code", checkedDumps: "1 job checked, 0 errors\n"} {
+		for command := range strings.SplitSeq(commands, "\n") {
+			if report, out := lintText("AT2 DAILY j " + command + "⏎"); len(report.Findings) > 1 || !strings.Contains(out, want) {
+				t.Errorf("%s\n%s", command, out)
+			}
+		}
+	}
+	const dump = " j -- bash -c 'pg_dump shop | gzip >shop.gz'⏎"
+	for _, start := range []string{"AT2 dlock run", "SHELLOPTS=pipefail⏎AT2 DAILY", "BASH_ENV=/etc/strict⏎AT2 DAILY", "AT2 set -o pipefail; export SHELLOPTS; DAILY"} {
+		if report, out := lintText(start + dump); len(report.Findings) > 0 {
+			t.Errorf("%s\n%s", start, out)
+		}
+	}
+}
+
+func TestLintPipeHints(t *testing.T) {
+	const (
+		plain          = "NAME -c 'SHELL COMMAND'"
+		pipefail       = "NAME -- bash -o pipefail -c 'A | B'"
+		script         = "script: dlock run [flags] NAME -- sh SCRIPT"
+		pipefailScript = "script: dlock run [flags] NAME -- bash -o pipefail SCRIPT"
+	)
+	for command, want := range map[string]string{
+		`-- job | gzip >"$OUT"`:                                    pipefail,
+		`-- du -a | sort -rn | /usr/bin/head -20 >report`:          plain,
+		`-- job | nice grep ERROR | wc -l >count`:                  plain,
+		`-- job | grep -v NOISE | tee out`:                         plain,
+		`-- job | xargs grep -l TODO >list`:                        plain,
+		`-- grep ERROR log | gzip >errors.gz`:                      plain,
+		`-- sudo mysqldump shop | grep -v DEFINER | gzip >shop.gz`: pipefail,
+		`-- mysqldump shop | grep -v DEFINER | grep INSERT >rows`:  plain,
+		`-- pg_dump shop | ssh far 'cat >db'`:                      pipefailScript,
+		`-- psql -c "select 'x'" | gzip >out`:                      pipefailScript,
+		`-- job | awk '{print $1}' | head >report`:                 script,
+		`-c 'pg_dump shop | gzip >new && mv new db'`:               pipefail + "\n",
+		`-c "pg_dump shop | ssh far 'cat >db'"`:                    pipefailScript + "\n",
+		`-c 'pg_dump a | gzip >a.gz; pg_dump b | gzip >b.gz'`:      pipefail + ". Also add || exit",
+		`-- sudo -u postgres sh -c 'pg_dump shop | gzip >shop.gz'`: "replace the job's shell with bash -o pipefail\n",
+	} {
+		if report, out := lintText("AT2 DAILY j " + command + "⏎"); len(report.Findings) != 1 || !strings.Contains(out, want) {
+			t.Errorf("%s: want %q in:\n%s", command, want, out)
+		}
+	}
+}
+
+func TestLintReadsShellFlags(t *testing.T) {
+	for _, flags := range []string{"-o pipefail -c", "-euo pipefail -c", "-ec", "-ce", "--norc -l +x -O extglob -o errexit -c --", "-co pipefail"} {
+		for script, want := range map[string]string{
+			`job | gzip >out || echo failed`:   "warning: j: || echo",
+			`job "open`:                        "error: j: the command after -c has a shell syntax error",
+			`job &`:                            "warning: j: the final &",
+			`flock /tmp/lock job`:              "warning: j: flock",
+			`diff <(a) <(b) &>out <<<x |& cat`: "1 job checked, 0 errors\n",
+		} {
+			if report, out := lintText("AT2 DAILY j -- bash " + flags + " '" + script + "'⏎"); len(report.Findings) > 1 || !strings.Contains(out, want) {
+				t.Errorf("bash %s '%s'\n%s", flags, script, out)
+			}
+		}
+	}
+}
