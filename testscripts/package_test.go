@@ -109,7 +109,7 @@ echo configured
 	}
 	program, args := host(t, "unconfigured", shared(t), "unconfigured")
 	c := exec.Command(program, args...)
-	c.Env = append(os.Environ(), "PATH="+bin+":"+os.Getenv("PATH"))
+	c.Env = append(os.Environ(), "PATH="+bin+":"+os.Getenv("PATH"), "HOME="+bin, "XDG_CONFIG_HOME="+bin)
 	if out, err := c.CombinedOutput(); err != nil || !bytes.Contains(out, []byte("configured")) {
 		t.Errorf("%v\n%s", err, out)
 	}
