@@ -123,9 +123,11 @@ func (a *acquisition) args() []any {
 	return args
 }
 
-// errUnreached means that the server never finds the subscription of a waiter.
-var errUnreached = fmt.Errorf("%w: a waiter cannot be woken, since PUBLISH does not reach its subscription; "+
-	"the user needs an ACL rule for the channels of the namespace, such as &dlock:*, and a proxy must support pub/sub", backend.ErrDenied)
+// unreachedError means that the server never finds the subscription of a waiter.
+func unreachedError(namespace string) error {
+	return fmt.Errorf("%w: a waiter cannot be woken, since PUBLISH does not reach its subscription; "+
+		"the user needs an ACL rule for the channels of the namespace, such as &%s, and a proxy must support pub/sub", backend.ErrDenied, aclPattern(namespace))
+}
 
 // hold returns the lock that a reply grants. Its lease starts before the request was sent.
 func (a *acquisition) hold(sent boottime.Instant, r takeResult) *hold {

@@ -63,7 +63,7 @@ func (a *acquisition) wasUnreached() error {
 	}
 	a.unreached++
 	if a.unreached >= maxUnreached {
-		return errUnreached
+		return unreachedError(a.b.opts.Namespace)
 	}
 	if s != nil {
 		s.abandon()
