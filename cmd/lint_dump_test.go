@@ -17,6 +17,7 @@ const hiddenDumps = `-c 'pg_dump shop | gzip >shop.gz'
 -c 'set -e; test -d /backup; time pg_dump shop | psql copy'
 -c 'for db in a b; do pg_dump $db | gzip >$db.gz; done'
 -c '(pg_dump shop | gzip >new); chmod 600 new'
+-c 'mysqldump shop 2>&1 | sudo grep -v Warning >db && aws s3 cp db s3://b/ && find /backup -mtime +7 -delete'
 -- bash -euc 'pg_dump shop | restic backup --stdin'
 -- sudo -u postgres /bin/sh -c 'pg_dump shop | gzip >shop.gz'`
 
@@ -46,6 +47,14 @@ const checkedDumps = `-- pg_dump -f shop.sql shop
 -c 'pg_dump shop | head -n 20 >sample'
 -c 'pg_dump shop | grep COPY >tables'
 -c 'pg_dump shop | grep -qv COPY'
+-c 'pg_dump shop | sed 20q >sample'
+-c 'pg_dump --version | logger'
+-c 'pg_dump -f shop.sql shop 2>&1 | grep -v NOTICE'
+-c 'mysqldump shop 2>&1 >shop.sql | grep -v Warning | tee -a log'
+-c 'journalctl | grep -v x | logger; mysqldump shop | gzip >shop.gz'
+-c 'pg_dump shop | gzip >shop.gz && find shop.gz -size +1k -exec ./report {} +'
+-c 'test -n "$(pg_dump shop | tee shop.sql)"'
+-- bash -c 'pg_dump shop | tee >(./verify) | gzip >shop.gz'
 -c 'ls -t | head -n 1 >last && pg_dump shop | gzip >shop.gz'`
 
 func TestLintWarnsOfHiddenDumps(t *testing.T) {
@@ -66,27 +75,33 @@ func TestLintWarnsOfHiddenDumps(t *testing.T) {
 
 func TestLintPipeHints(t *testing.T) {
 	const (
-		plain          = "NAME -c 'SHELL COMMAND'"
+		plain          = "NAME -c 'A | B'"
+		replace        = "replace -c with -- bash -o pipefail -c"
 		pipefail       = "NAME -- bash -o pipefail -c 'A | B'"
 		script         = "script: dlock run [flags] NAME -- sh SCRIPT"
 		pipefailScript = "script: dlock run [flags] NAME -- bash -o pipefail SCRIPT"
 	)
 	for command, want := range map[string]string{
-		`-- job | gzip >"$OUT"`:                                    pipefail,
-		`-- du -a | sort -rn | /usr/bin/head -20 >report`:          plain,
-		`-- job | nice grep ERROR | wc -l >count`:                  plain,
-		`-- job | grep -v NOISE | tee out`:                         plain,
-		`-- job | xargs grep -l TODO >list`:                        plain,
-		`-- grep ERROR log | gzip >errors.gz`:                      plain,
-		`-- sudo mysqldump shop | grep -v DEFINER | gzip >shop.gz`: pipefail,
-		`-- mysqldump shop | grep -v DEFINER | grep INSERT >rows`:  plain,
-		`-- pg_dump shop | ssh far 'cat >db'`:                      pipefailScript,
-		`-- psql -c "select 'x'" | gzip >out`:                      pipefailScript,
-		`-- job | awk '{print $1}' | head >report`:                 script,
-		`-c 'pg_dump shop | gzip >new && mv new db'`:               pipefail + "\n",
-		`-c "pg_dump shop | ssh far 'cat >db'"`:                    pipefailScript + "\n",
-		`-c 'pg_dump a | gzip >a.gz; pg_dump b | gzip >b.gz'`:      pipefail + ". Also add || exit",
-		`-- sudo -u postgres sh -c 'pg_dump shop | gzip >shop.gz'`: "replace the job's shell with bash -o pipefail\n",
+		`-- job | gzip >"$OUT"`:                                     pipefail,
+		`-- du -a | sort -rn | /usr/bin/head -20 >report`:           plain,
+		`-- job | nice grep ERROR | wc -l >count`:                   plain,
+		`-- job | grep -v NOISE | tee out`:                          plain,
+		`-- job | xargs grep -l TODO >list`:                         plain,
+		`-- grep ERROR log | gzip >errors.gz`:                       plain,
+		`-- sudo mysqldump shop | grep -v DEFINER | gzip >shop.gz`:  pipefail,
+		`-- mysqldump shop | grep -v DEFINER | grep INSERT >rows`:   plain,
+		`-- pg_dump shop | ssh far 'cat >db'`:                       pipefailScript,
+		`-- psql -c "select 'x'" | gzip >out`:                       pipefailScript,
+		`-- job | awk '{print $1}' | head >report`:                  script,
+		`-- mysqldump -r shop.sql shop 2>&1 | grep -v Warning >log`: plain,
+		`-- job | awk "NR > 5 { exit } 1" >out`:                     plain,
+		`-- job | gzip >"db-$(date '+\%F')"`:                        `script, with % for each \%: `,
+		`-c 'pg_dump shop | gzip >new && mv new db || exit 1'`:      replace + "\n",
+		`-c "pg_dump shop | ssh far 'cat >db'"`:                     pipefailScript + "\n",
+		`-c 'pg_dump a | gzip >a.gz; pg_dump b | gzip >b.gz'`:       replace + ". Also make sure",
+		`-- sudo -u postgres sh -c 'pg_dump shop | gzip >shop.gz'`:  "replace sh with bash -o pipefail\n",
+		`-- bash -lec "pg_dump shop | ssh far 'cat >db'"`:           "replace bash with bash -o pipefail\n",
+		`-- zsh -c 'pg_dump shop | gzip >shop.gz'`:                  "replace zsh with zsh -o pipefail\n",
 	} {
 		if report, out := lintText("AT2 DAILY j " + command + "⏎"); len(report.Findings) != 1 || !strings.Contains(out, want) {
 			t.Errorf("%s: want %q in:\n%s", command, want, out)

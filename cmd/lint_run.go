@@ -127,6 +127,7 @@ func (r *cronRun) validate(flags flagSet) (run lint.Run) {
 	run.Flags = flags
 	run.NameDoubt = r.nameDoubt()
 	run.NameAfterDash = o.afterDash
+	run.HasShellText = o.shellText != ""
 	run.BashRedirection = hasBashRedirection(o.shellText)
 	run.AllowsBackground = o.background == "ignore" || r.lacks("background", "survivors")
 	r.setPlace(&run, a.settings)

@@ -14,10 +14,30 @@ const (
 	blindReaders = copyingPrograms + " pbzip2 lbzip2 lzip lzop brotli zip 7z 7za gpg gpg2 age openssl base64 sed tee dd split psql mysql mariadb logger"
 
 	// blindFollowers are the commands after a dump's pipe that certainly don't test the result.
-	blindFollowers = "mv cp ln rm chmod chown echo date hostname exit"
+	blindFollowers = "mv cp ln rm touch chmod chown echo logger date hostname exit scp aws"
 )
 
-func (c call) isDump() bool { return among(dumpPrograms, c.program()) }
+func (c call) isDump() bool {
+	return among(dumpPrograms, c.program()) && !slices.Contains(c.args, "--version")
+}
+
+var (
+	postgresFileFlag = lazyRegexp(`^(-[a-z]*f|--file)`)
+	mysqlFileFlag    = lazyRegexp(`^(-r|-T|--result-file|--tab(=|$))`)
+)
+
+// printsDump reports whether c is a dump that writes its data to standard output. Otherwise a pipe only gets its messages.
+func (c call) printsDump() bool {
+	switch {
+	case !c.isDump() || c.diverted:
+		return false
+	case c.program() == "mongodump":
+		return slices.Contains(c.args, "--archive")
+	case strings.HasPrefix(c.program(), "pg_"):
+		return !slices.ContainsFunc(c.args, postgresFileFlag().MatchString)
+	}
+	return !slices.ContainsFunc(c.args, mysqlFileFlag().MatchString)
+}
 
 // dumpProblem warns if the shell of a periodic job pipes a database dump, whose exit code is then lost.
 // In doubt it finds nothing, because a needless warning stops a deployment that uses --strict.
@@ -35,18 +55,27 @@ func (j job) dumpProblem() Problem {
 	if calls := callsOf(script, anyVariables, j.setting, position{}); failsWhenHealthy(calls) || slices.ContainsFunc(calls, call.hidesShellCode) {
 		return Problem{}
 	}
-	p := Problem{Text: "the pipe hides the dump's exit code, so a failed dump counts as a success", Hint: "use pipefail: " + runPipefail}
-	switch {
-	case len(shell.args) < len(j.Command): // keep sudo and the like
-		p.Hint = "use pipefail: replace the job's shell with bash -o pipefail"
-	case strings.Contains(text, "'"):
-		p.Hint = moveIntoScript + runPipefailScript
-	}
+	p := Problem{Text: "the pipe hides the dump's exit code, so a failed dump counts as a success", Hint: j.pipefailHint(shell, text)}
 	last := script.Stmts[len(script.Stmts)-1]
 	if slices.ContainsFunc(pipes, func(pipe *syntax.BinaryCmd) bool { return !failsWith(last, pipe) }) {
-		p.Hint += ". Also add || exit after the pipe, or a later command hides its failure"
+		p.Hint += ". Also make sure that no later command hides the failure, for example with || exit"
 	}
 	return p
+}
+
+// pipefailHint says how to turn on pipefail in a job's shell, without losing its wrappers, flags or quotes.
+func (j job) pipefailHint(shell call, code string) string {
+	isPlain := len(j.Command) == 3 && shell.args[1] == "-c"
+	switch dialect, _ := dialectOf(shell.args[0]); {
+	case dialect != syntax.LangPOSIX && dialect != syntax.LangBash:
+	case isPlain && strings.Contains(code, "'"):
+		return scriptHint(code, true)
+	case j.HasShellText:
+		return "use pipefail: replace -c with -- bash -o pipefail -c"
+	case dialect == syntax.LangPOSIX:
+		return "use pipefail: replace " + shell.program() + " with bash -o pipefail"
+	}
+	return "use pipefail: replace " + shell.program() + " with " + shell.program() + " -o pipefail"
 }
 
 var pipefailWords = lazyRegexp(`(?i)pipe_?fail|pipestatus|BASH_ENV`) // in bash's and zsh's spelling
@@ -67,7 +96,8 @@ func dumpPipes(script *syntax.File) (pipes []*syntax.BinaryCmd) {
 	syntax.Walk(script, func(node syntax.Node) bool {
 		pipe, ok := node.(*syntax.BinaryCmd)
 		if !ok || !isPipe(pipe) {
-			return true
+			_, isWord := node.(*syntax.Word) // the command around $(…) or <(…) may test the result
+			return !isWord
 		}
 		stages := slices.Concat(stagesOf(pipe.X), stagesOf(pipe.Y))
 		if first, ok := simpleCall(stages[0]); ok && first.isDump() && !slices.ContainsFunc(stages[1:], mayTestInput) {
@@ -97,6 +127,11 @@ func simpleCall(statement *syntax.Stmt) (call, bool) {
 }
 
 func mayTestInput(stage *syntax.Stmt) bool {
+	for node := range syntax.Preorder(stage) {
+		if _, ok := node.(*syntax.ProcSubst); ok { // as in tee >(verify)
+			return true
+		}
+	}
 	if c, ok := simpleCall(stage); ok && (among(blindReaders, c.program()) || c.onlyDropsLines()) {
 		return false
 	}
@@ -114,7 +149,7 @@ func mayTestAfter(pipe *syntax.BinaryCmd, script *syntax.File) bool {
 		switch statement.Cmd.(type) {
 		case *syntax.BinaryCmd, *syntax.Block, *syntax.Subshell: // their parts come next
 		default:
-			if c, ok := simpleCall(statement); !ok || !among(blindFollowers, c.program()) {
+			if c, ok := simpleCall(statement); !ok || !(among(blindFollowers, c.program()) || c.removesOldFiles()) {
 				return true
 			}
 		}
@@ -122,11 +157,22 @@ func mayTestAfter(pipe *syntax.BinaryCmd, script *syntax.File) bool {
 	return false
 }
 
-// failsWith reports whether a statement is the pipe, or joins it to other commands with &&.
+// removesOldFiles reports whether c is a find that deletes files only for their age.
+func (c call) removesOldFiles() bool {
+	has := func(words string) bool {
+		return slices.ContainsFunc(c.args, func(arg string) bool { return among(words, arg) })
+	}
+	return c.program() == "find" && has("-mtime -mmin -ctime") && has("-delete rm") && !has("-size -empty")
+}
+
+// failsWith reports whether a statement is the pipe, or passes its failure on with && or || exit.
 func failsWith(statement *syntax.Stmt, pipe *syntax.BinaryCmd) bool {
 	c, ok := statement.Cmd.(*syntax.BinaryCmd)
-	if !ok || c.Op != syntax.AndStmt {
-		return c == pipe
+	switch {
+	case ok && c.Op == syntax.AndStmt:
+		return failsWith(c.X, pipe) || failsWith(c.Y, pipe)
+	case ok && c.Op == syntax.OrStmt:
+		return failsWith(c.X, pipe) && onlyCalls("exit", c.Y)
 	}
-	return failsWith(c.X, pipe) || failsWith(c.Y, pipe)
+	return c == pipe
 }

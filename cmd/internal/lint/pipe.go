@@ -75,9 +75,12 @@ func scriptStoresInput(text string) bool {
 
 func replacesInput(r *syntax.Redirect) bool { return r.Op == syntax.RdrIn || r.Op == syntax.WordHdoc }
 
+func redirectsOutput(r *syntax.Redirect) bool {
+	return (r.N == nil || r.N.Value == "1") && among("> >> &> &>>", r.Op.String())
+}
+
 func (s *search) savesOutput(r *syntax.Redirect) bool {
-	isOutput := r.N == nil || r.N.Value == "1"
-	return isOutput && s.overwritesFile(r) && namesFile(s.variables.expand(r.Word.Parts, false))
+	return redirectsOutput(r) && s.overwritesFile(r) && namesFile(s.variables.expand(r.Word.Parts, false))
 }
 
 // mergesErrors reports whether a command, or the end of a pipeline, has 2>&1. Its output is then a log rather than data.

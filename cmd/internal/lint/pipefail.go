@@ -1,23 +1,14 @@
 package lint
 
 import (
+	"path"
 	"slices"
 	"strings"
 
 	"mvdan.cc/sh/v3/syntax"
 )
 
-// How a job runs a pipe, for the end of a hint. A pipe with single quotes can't be pasted between single quotes, and double quotes
-// would change what $ means, so it needs a script.
-const (
-	runPlain          = "dlock run [flags] NAME -c 'SHELL COMMAND'"
-	runPipefail       = "dlock run [flags] NAME -- bash -o pipefail -c 'A | B'"
-	runScript         = "dlock run [flags] NAME -- sh SCRIPT"
-	runPipefailScript = "dlock run [flags] NAME -- bash -o pipefail SCRIPT"
-
-	moveInsideHint = "move it into the job: " + runPlain
-	moveIntoScript = "the pipe has single quotes, so move all of it into a script: "
-)
+const moveInsideHint = "move it into the job: dlock run [flags] NAME -c 'SHELL COMMAND'"
 
 // moveOutputHint says how to move a redirection or a pipe into its job. For a pipe it prefers pipefail, since plain -c hides
 // the failure of the first command.
@@ -25,47 +16,89 @@ func (j job) moveOutputHint() string {
 	if j.pipe == nil {
 		return moveInsideHint
 	}
-	stages := &syntax.File{Stmts: []*syntax.Stmt{j.pipe.X, j.pipe.Y}}
-	calls := slices.Concat(j.command().withInner(), callsOf(stages, anyVariables, j.setting, position{}))
+	command := j.command()
+	command.position = j.position
+	wholePipe := &syntax.File{Stmts: []*syntax.Stmt{{Cmd: j.pipe}}}
+	pipefail := !failsWhenHealthy(slices.Concat(command.withInner(), callsOf(wholePipe, anyVariables, j.setting, position{})))
 	ownWords := j.words[:max(0, len(j.words)-len(j.Command))] // dlock's flags stay outside
-	switch quoted, pipefail := hasSingleQuote(j.pipe, ownWords), !failsWhenHealthy(calls); {
-	case quoted && pipefail:
-		return moveIntoScript + runPipefailScript
-	case quoted:
-		return moveIntoScript + runScript
+	switch code := writtenText(j.pipe, ownWords); {
+	case strings.Contains(code, "'"):
+		return scriptHint(code, pipefail)
 	case pipefail:
-		return "move the whole pipe into the job: " + runPipefail
+		return "move the whole pipe into the job: dlock run [flags] NAME -- bash -o pipefail -c 'A | B'"
 	}
-	return "move the whole pipe into the job: " + runPlain
+	return "move the whole pipe into the job: dlock run [flags] NAME -c 'A | B'"
 }
 
-func hasSingleQuote(code syntax.Node, except []*syntax.Word) (found bool) {
-	syntax.Walk(code, func(node syntax.Node) bool {
+// scriptHint is for code with single quotes. It can't be pasted between single quotes, and double quotes would change what $ means.
+func scriptHint(code string, pipefail bool) string {
+	script, shell := "a script", "sh"
+	if strings.Contains(code, "%") {
+		script += `, with % for each \%`
+	}
+	if pipefail {
+		shell = "bash -o pipefail"
+	}
+	return "the pipe has single quotes, so move all of it into " + script + ": dlock run [flags] NAME -- " + shell + " SCRIPT"
+}
+
+// writtenText joins the literal text and the single quotes of a pipe.
+func writtenText(pipe *syntax.BinaryCmd, except []*syntax.Word) string {
+	var text strings.Builder
+	syntax.Walk(pipe, func(node syntax.Node) bool {
 		switch n := node.(type) {
 		case *syntax.Word:
 			return !slices.Contains(except, n)
 		case *syntax.SglQuoted:
-			found = true
+			text.WriteString("'" + n.Value + "'")
 		case *syntax.Lit:
-			found = found || strings.Contains(n.Value, "'")
+			text.WriteString(n.Value)
 		}
 		return true
 	})
-	return found
+	return text.String()
 }
 
-const grepPrograms = "grep egrep fgrep zgrep"
-
-// failsWhenHealthy reports whether pipefail could fail good runs of these calls: head ends the commands before it with SIGPIPE,
-// and grep fails if it prints nothing. But grep -v always leaves some lines of a dump.
+// failsWhenHealthy reports whether pipefail could fail good runs of these calls. A grep -v that a dump passes through doesn't count,
+// because it always leaves some lines.
 func failsWhenHealthy(calls []call) bool {
-	hasDump := slices.ContainsFunc(calls, call.isDump)
-	return slices.ContainsFunc(calls, func(c call) bool {
-		if c.program() == "xargs" {
-			return slices.ContainsFunc(c.args, func(arg string) bool { return among(grepPrograms, arg) })
+	inDump := false
+	for _, c := range calls {
+		if _, isWrapper := c.unwrap(); isWrapper {
+			continue
 		}
-		return among("head "+grepPrograms, c.program()) && !(hasDump && c.onlyDropsLines())
-	})
+		if c.stopsEarly() || (c.isGrep() && !(inDump && c.onlyDropsLines())) {
+			return true
+		}
+		inDump = (inDump || c.printsDump()) && c.pipe != nil
+	}
+	return false
+}
+
+var (
+	sedQuits = lazyRegexp(`(^|[\d;{/] *)[qQ] *($|[\d;}])`)
+	awkExits = lazyRegexp(`\bexit\b`)
+)
+
+// stopsEarly reports whether c acts like head, which ends the commands before it with SIGPIPE.
+func (c call) stopsEarly() bool {
+	switch c.program() {
+	case "sed":
+		return slices.ContainsFunc(c.args[1:], sedQuits().MatchString)
+	case "awk", "gawk", "mawk":
+		return slices.ContainsFunc(c.args[1:], awkExits().MatchString)
+	}
+	return c.program() == "head"
+}
+
+const grepPrograms = "grep egrep fgrep zgrep bzgrep xzgrep zstdgrep rg"
+
+// isGrep reports whether c fails if no line matches.
+func (c call) isGrep() bool {
+	if c.program() == "xargs" {
+		return slices.ContainsFunc(c.args, func(arg string) bool { return among(grepPrograms, path.Base(arg)) })
+	}
+	return among(grepPrograms, c.program())
 }
 
 // onlyDropsLines reports whether c is grep -v, without a flag that makes it stop early or print something else.
