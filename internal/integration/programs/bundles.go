@@ -121,21 +121,12 @@ func (b Bundle) provides(name string) bool { return slices.Contains(b.Names(), n
 
 // installed reports whether the host has the whole bundle, in a version that the tests can use.
 func (b Bundle) installed() bool {
-	if b.chosen() {
-		return true
-	}
 	for _, name := range b.Names() {
 		if _, err := FindInstalled(name); err != nil {
 			return false
 		}
 	}
 	return b.checkVersion(FindInstalled) == nil
-}
-
-// chosen reports whether tools/with-server has put this server on the PATH. No other version may then take its place.
-func (b Bundle) chosen() bool {
-	dir := os.Getenv("DLOCK_TEST_CHOSEN")
-	return b.Server && dir != "" && exists(filepath.Join(dir, b.programs[0].name))
 }
 
 func (b Bundle) substituted() bool { return b.hasSubstitute != nil && b.hasSubstitute() }

@@ -13,6 +13,9 @@ import (
 
 // Find returns the path of a program, or of a bundle's file that is named by its absolute path.
 func Find(name string) (string, error) {
+	if path, ok := findChosen(name); ok {
+		return path, nil
+	}
 	for _, b := range Bundles {
 		if !b.provides(name) || !b.comesFromCache() {
 			continue
@@ -23,6 +26,15 @@ func Find(name string) (string, error) {
 		return filepath.Join(b.dir(), wrapperDir, name), nil
 	}
 	return FindInstalled(name)
+}
+
+// chosenVariable names the directory with the programs that tools/with-server provides. No other version may take their place.
+const chosenVariable = "DLOCK_TEST_CHOSEN"
+
+func findChosen(name string) (path string, ok bool) {
+	dir := os.Getenv(chosenVariable)
+	path = filepath.Join(dir, name)
+	return path, dir != "" && exists(path)
 }
 
 // FindInstalled is Find without the cache.
@@ -41,7 +53,7 @@ func FindInstalled(name string) (string, error) {
 
 // Path returns a value for PATH with which scripts get the same programs as Find.
 func Path() string {
-	var dirs []string
+	dirs := filepath.SplitList(os.Getenv(chosenVariable))
 	for _, b := range Bundles {
 		if b.comesFromCache() {
 			dirs = append(dirs, filepath.Join(b.dir(), wrapperDir))

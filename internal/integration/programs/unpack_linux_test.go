@@ -166,7 +166,7 @@ func TestPackageReplacesAnOldInstallation(t *testing.T) {
 
 func TestChosenServerIsNotReplaced(t *testing.T) {
 	useRepository(t)
-	Bundles[0].Server, Bundles[0].oldest = true, version{3, 10}
+	Bundles[0].oldest = version{3, 10}
 	check(t, unpackDemo(io.Discard))
 	chosen := t.TempDir()
 	t.Setenv("PATH", chosen+":"+os.Getenv("PATH"))
@@ -176,5 +176,8 @@ func TestChosenServerIsNotReplaced(t *testing.T) {
 	check(t, Bundles[0].CheckVersion())
 	if found, err := Find(filepath.Base(server)); found != server {
 		t.Errorf("found %q, %v", found, err)
+	}
+	if !strings.HasPrefix(Path(), chosen+":") {
+		t.Errorf("scripts get PATH=%s", Path())
 	}
 }
