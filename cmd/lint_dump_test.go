@@ -114,6 +114,7 @@ func TestLintReadsShellFlags(t *testing.T) {
 		for script, want := range map[string]string{
 			`job | gzip >out || echo failed`:   "warning: j: || echo",
 			`job "open`:                        "error: j: the command after -c has a shell syntax error",
+			`a=(1 2) job`:                      "warning: j: the command after -c may have",
 			`job &`:                            "warning: j: the final &",
 			`flock /tmp/lock job`:              "warning: j: flock",
 			`diff <(a) <(b) &>out <<<x |& cat`: "1 job checked, 0 errors\n",

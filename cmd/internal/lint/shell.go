@@ -72,7 +72,8 @@ func (l Linter) parse(shell, command string) (*syntax.File, *syntaxError) {
 		e.open = "a bracket"
 	}
 	wellKnown := dialect == syntax.LangPOSIX || dialect == syntax.LangBash
-	e.certain = known && (e.open != "" || (wellKnown && !checkedLater().MatchString(command)))
+	bashAccepts := dialect == syntax.LangBash && strings.Contains(err.Error(), "inline variables cannot be arrays") // a=(1 2) job
+	e.certain = known && (e.open != "" || (wellKnown && !bashAccepts && !checkedLater().MatchString(command)))
 	if _, err := parseAs(dialect, strings.ReplaceAll(command, `\\`, `\`)); err == nil {
 		e.certain = false // Debian's cron halves backslashes, and others don't
 	}
