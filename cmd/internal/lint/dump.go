@@ -42,10 +42,13 @@ func (c call) printsDump() bool {
 // dumpProblem warns if the shell of a periodic job pipes a database dump, whose exit code is then lost.
 // In doubt it finds nothing, because a needless warning stops a deployment that uses --strict.
 func (j job) dumpProblem() Problem {
+	if !j.Periodic || j.mayUsePipefail {
+		return Problem{}
+	}
 	shell := j.command().unwrapped()
 	text, _ := shell.shellText()
 	script, err := parsePartlyKnown(text)
-	if !j.Periodic || err != nil || j.mayUsePipefail {
+	if err != nil {
 		return Problem{}
 	}
 	pipes := dumpPipes(script)
@@ -65,10 +68,11 @@ func (j job) dumpProblem() Problem {
 
 // pipefailHint says how to turn on pipefail in a job's shell, without losing its wrappers, flags or quotes.
 func (j job) pipefailHint(shell call, code string) string {
-	isPlain := len(j.Command) == 3 && shell.args[1] == "-c"
-	switch dialect, _ := dialectOf(shell.args[0]); {
-	case dialect != syntax.LangPOSIX && dialect != syntax.LangBash:
-	case isPlain && strings.Contains(code, "'"):
+	dialect, _ := dialectOf(shell.args[0])
+	bashUnderstands := dialect == syntax.LangPOSIX || dialect == syntax.LangBash
+	hasOnlyCode := len(j.Command) == 3 && shell.args[1] == "-c" // no wrappers, flags or arguments
+	switch {
+	case bashUnderstands && hasOnlyCode && strings.Contains(code, "'"):
 		return scriptHint(code, true)
 	case j.HasShellText:
 		return "use pipefail: replace -c with -- bash -o pipefail -c"

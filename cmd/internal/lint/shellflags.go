@@ -1,6 +1,9 @@
 package lint
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // shellFlags is what a shell makes of its arguments.
 type shellFlags struct {
@@ -26,7 +29,7 @@ func (c call) shellFlags() (f shellFlags) {
 		}
 		values := min(len(args), strings.Count(strings.ToLower(flag), "o")) // each -o and -O takes the next argument
 		f.hasScript = f.hasScript || strings.Contains(flag, "c")
-		f.exitsOnError = f.exitsOnError || strings.Contains(flag, "e") || among(strings.Join(args[:values], " "), "errexit")
+		f.exitsOnError = f.exitsOnError || strings.Contains(flag, "e") || slices.Contains(args[:values], "errexit")
 		args = args[values:]
 	}
 	if !f.hasScript || len(args) == 0 {
