@@ -35,7 +35,8 @@ const doctorLong = `Check your setup and suggest fixes.
 
 To test the lock service, dlock takes, renews and releases a lock called
 dlock-doctor, and wakes a waiter for it. If you don't have permission to take
-that lock, it briefly takes the lock NAME instead.
+that lock, it briefly takes the lock NAME instead. It takes none if that could
+stop PostgreSQL's logical replication.
 
 The first lines show where the lock NAME is stored and where each setting comes
 from. Compare them on two hosts to see whether both use the same lock.

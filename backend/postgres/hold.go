@@ -9,6 +9,7 @@ import (
 	"github.com/dlock/dlock/internal/boottime"
 	"github.com/dlock/dlock/internal/inflight"
 	"github.com/dlock/dlock/internal/precheck"
+	"github.com/dlock/dlock/internal/trial"
 )
 
 // holderSessionAge is how long a connection serves renewals and new requests for a lock. The address may lead to a new primary
@@ -59,6 +60,9 @@ func (b Backend) Inspect(ctx context.Context, names ...string) ([]backend.Status
 	list, err := b.Engine.Inspect(ctx, names...)
 	if err == nil && !precheck.Is(ctx) {
 		err = b.checkVisible(ctx, unseen(list)...)
+	}
+	if err == nil && trial.Is(ctx) {
+		err = b.checkPublications(ctx)
 	}
 	if err != nil {
 		return nil, err
