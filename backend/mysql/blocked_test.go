@@ -32,7 +32,7 @@ func TestVersionsPauseBlocksNoHost(t *testing.T) {
 		backendtest.Eventually(t, "a connection without a greeting", func() bool {
 			ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 			defer cancel()
-			s, err := b.logIn(ctx, b.config())
+			s, err := b.logIn(ctx, b.config(b.opts.Database))
 			if err == nil { // the signal was still on its way
 				s.close()
 			}
