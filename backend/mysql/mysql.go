@@ -47,6 +47,10 @@ type Backend struct {
 	login    atomic.Pointer[Options] // the newest user name, password and TLS files
 	reloader backend.Reloader[Options]
 
+	// repeatedLogin is set once a login was repeated because of mayBeDamage. There is no second time, since the server counts
+	// each broken handshake toward blocking the host, and after the first login, reloader makes these errors retryable anyway.
+	repeatedLogin atomic.Bool
+
 	maintained   sync.Once
 	tableIsSound atomic.Bool  // the table was checked
 	oldTable     atomic.Bool  // the table lacks the column last_run, and it could not be added
