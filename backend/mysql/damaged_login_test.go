@@ -20,11 +20,11 @@ type handshakePart struct {
 }
 
 var (
-	sessionIDLength = handshakePart{"\x16\x03\x01", 43}             // in the ClientHello
-	encryptedFinish = handshakePart{"\x14\x03\x03\x00\x01\x01", 20} // after ChangeCipherSpec
+	sessionIDLength = handshakePart{"\x16\x03\x01", 43} // in the ClientHello
+	encryptedPart   = handshakePart{"\x17\x03\x03", 10} // the first encrypted record
 )
 
-// damageLogins starts a relay that garbles the first logins. It returns dlock's URL, and counts all logins.
+// damageLogins starts a relay that garbles this part the first times it passes. It returns dlock's URL, and counts how often the part passes.
 func damageLogins(t *testing.T, addr string, part handshakePart, first int32) (string, *atomic.Int32) {
 	r, logins := relay.New(t, addr), new(atomic.Int32)
 	r.Intercept(func(request relay.Request) {
@@ -40,11 +40,11 @@ func TestVersionsDamagedTLSLogin(t *testing.T) {
 	t.Parallel()
 	own := newAuthority(t)
 	server := own.startServer(t, own)
-	for _, part := range []handshakePart{sessionIDLength, encryptedFinish} {
+	for _, part := range []handshakePart{sessionIDLength, encryptedPart} {
 		url, logins := damageLogins(t, server.Addr(), part, 1)
 		backendtest.MustRelease(t, backendtest.MustAcquire(t, use(t, url), exclusive("j")))
 		if logins.Load() < 2 {
-			t.Errorf("%q: %d logins, so none was damaged", part.record, logins.Load())
+			t.Errorf("%q passed %d times, so no login was damaged", part.record, logins.Load())
 		}
 	}
 
