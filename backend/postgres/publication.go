@@ -36,6 +36,7 @@ var publicationVeto = &trial.Veto{
 
 // checkPublications returns a *trial.Veto if a test lock would be the first write to a published table.
 func (b *Backend) checkPublications(ctx context.Context) error {
+	ctx = purpose{}.in(ctx) // only the primary knows its subscribers, so wait for it as the test lock would
 	return b.with(ctx, func(ctx context.Context, s *session) error {
 		first, err := s.publishesFirstWrite(ctx)
 		switch {

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/dlock/dlock/backend/backendtest/postgrestest"
+	"github.com/dlock/dlock/backend/backendtest/relay"
 	"github.com/dlock/dlock/internal/trial"
 )
 
@@ -61,6 +62,20 @@ func TestVersionsVetoOfTheTestLock(t *testing.T) {
 		if _, err := b.Inspect(t.Context(), "other"); err != nil {
 			t.Errorf("%s, without a trial: %v", tt.name, err)
 		}
+	}
+}
+
+// With this URL, a standby answers Inspect if the primary is slow. But it doesn't know the primary's subscribers.
+func TestVetoComesFromThePrimary(t *testing.T) {
+	t.Parallel()
+	primary := postgrestest.Start(t, "wal_level=logical")
+	standby := primary.Standby()
+	primary.Do("CREATE PUBLICATION p FOR ALL TABLES", "SELECT pg_create_logical_replication_slot('copy', 'pgoutput')")
+	slow := relay.New(t, primary.Addr())
+	slow.DelayReplies(hostLimit / 2) // a login takes several round trips
+	b := use(t, postgrestest.URL(standby.Addr()+","+slow.Addr(), "d")+"?target_session_attrs=any")
+	if _, err := b.Inspect(trial.With(t.Context()), "j"); !errors.As(err, new(*trial.Veto)) {
+		t.Errorf("%v, want a veto", err)
 	}
 }
 
