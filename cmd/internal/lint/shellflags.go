@@ -8,8 +8,8 @@ import (
 // shellFlags is what a shell makes of its arguments.
 type shellFlags struct {
 	script       string // of -c
-	hasScript    bool
-	exitsOnError bool // -e
+	scriptFlag   string // the argument with the c, such as -lc, or "" if there is no script
+	exitsOnError bool   // -e
 }
 
 // shellFlags reads a call such as bash -euo pipefail -c SCRIPT. For other programs, it returns the zero value.
@@ -28,11 +28,13 @@ func (c call) shellFlags() (f shellFlags) {
 			continue
 		}
 		values := min(len(args), strings.Count(strings.ToLower(flag), "o")) // each -o and -O takes the next argument
-		f.hasScript = f.hasScript || strings.Contains(flag, "c")
+		if strings.Contains(flag, "c") {
+			f.scriptFlag = flag
+		}
 		f.exitsOnError = f.exitsOnError || strings.Contains(flag, "e") || slices.Contains(args[:values], "errexit")
 		args = args[values:]
 	}
-	if !f.hasScript || len(args) == 0 {
+	if f.scriptFlag == "" || len(args) == 0 {
 		return shellFlags{}
 	}
 	f.script = args[0]
@@ -44,5 +46,5 @@ func isShellFlag(arg string) bool { return strings.HasPrefix(arg, "-") || string
 // shellText returns the script of a call such as bash -l -c SCRIPT, and whether all of it is Known.
 func (c call) shellText() (string, bool) {
 	f := c.shellFlags()
-	return f.script, f.hasScript && Known(f.script)
+	return f.script, f.scriptFlag != "" && Known(f.script)
 }
