@@ -62,7 +62,7 @@ func TestDoctorNamesTheProxy(t *testing.T) {
 		}, 69, names(refusing, "sts.invalid needs no proxy")},
 		{"proxy-url", "k8s:///jobs?kubeconfig=" + kubeconfig, working, nil, 69, names(refusing, "locks.invalid needs no proxy, remove proxy-url")},
 		{"a proxy that works", consul, working, nil, 0, ""},
-		{"a server that needs no proxy", "consul://" + daemon.ClosedAddr(t), refusing, nil, 69, ""},
+		{"a failure without a proxy", "consul://" + daemon.ClosedAddr(t), refusing, nil, 69, ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()

@@ -21,16 +21,24 @@ type handshakePart struct {
 
 var (
 	sessionIDLength = handshakePart{"\x16\x03\x01", 43} // in the ClientHello
-	encryptedPart   = handshakePart{"\x17\x03\x03", 10} // the first encrypted record
+	encryptedPart   = handshakePart{"\x17\x03\x03", 10} // in an encrypted record
 )
 
-// damageLogins starts a relay that garbles this part the first times it passes. It returns dlock's URL, and counts how often the part passes.
+// in returns the position of the part in data.
+func (p handshakePart) in(data []byte) (int, bool) {
+	at := bytes.Index(data, []byte(p.record))
+	return at + p.offset, at >= 0 && at+p.offset < len(data)
+}
+
+// damageLogins starts a relay that garbles a part of the first logins. It returns dlock's URL, and counts all logins.
 func damageLogins(t *testing.T, addr string, part handshakePart, first int32) (string, *atomic.Int32) {
 	r, logins := relay.New(t, addr), new(atomic.Int32)
 	r.Intercept(func(request relay.Request) {
-		at := bytes.Index(request.Data, []byte(part.record))
-		if at >= 0 && at+part.offset < len(request.Data) && logins.Add(1) <= first {
-			request.Data[at+part.offset] ^= 0xff
+		if _, isHello := sessionIDLength.in(request.Data); isHello {
+			logins.Add(1)
+		}
+		if at, found := part.in(request.Data); found && logins.Load() <= first {
+			request.Data[at] ^= 0xff
 		}
 	})
 	return through(r.Addr(), "ssl-mode=REQUIRED"), logins
@@ -44,7 +52,7 @@ func TestVersionsDamagedTLSLogin(t *testing.T) {
 		url, logins := damageLogins(t, server.Addr(), part, 1)
 		backendtest.MustRelease(t, backendtest.MustAcquire(t, use(t, url), exclusive("j")))
 		if logins.Load() < 2 {
-			t.Errorf("%q passed %d times, so no login was damaged", part.record, logins.Load())
+			t.Errorf("%q: %d logins, so none was damaged", part.record, logins.Load())
 		}
 	}
 
