@@ -118,3 +118,10 @@ func TestRedisUserLeavesRequirepassWorking(t *testing.T) {
 	server.logIn("default", "new")
 	useEveryPermission(t, url)
 }
+
+func TestRedis60UserCanWaitAfterTheUpgrade(t *testing.T) {
+	t.Parallel()
+	saved := strings.Replace(strings.TrimSpace(blockBelow(t, redisPage, "Redis 6.0")), "ACL SETUSER", "user", 1)
+	server := startConfiguredRedis(t, "acl-pubsub-default resetchannels\n"+saved+" "+printed(t, redisPage, "Redis 7 gives no channels .* Add `(.*?)`"))
+	doctor(t, "redis://dlock:PASSWORD@"+server.Addr()+"/5", "ok hand-over", 0)
+}

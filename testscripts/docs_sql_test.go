@@ -49,6 +49,17 @@ func useAsNewUser(t *testing.T, scheme, addr string) {
 	paste(t, dir, dir, "export DLOCK_BACKEND="+scheme+"://newuser:secret@"+addr+"/locks; dlock run nightly -- true; dlock doctor")
 }
 
+// The server must not end a silent connection before dlock has stopped its job, whatever its own defaults are.
+func TestPostgresKeepalivesOfTheManual(t *testing.T) {
+	t.Parallel()
+	server := postgrestest.Start(t, "tcp_keepalives_idle=300", "tcp_keepalives_interval=30", "tcp_keepalives_count=2") // as on Amazon RDS
+	server.Do(blockBelow(t, "../docs/backends/postgres.md", "Sharing a server"))
+	setting := func(name string) int { return server.Number("SHOW tcp_keepalives_" + name) }
+	if seconds := setting("idle") + setting("count")*setting("interval"); seconds != 120 {
+		t.Errorf("the server ends a dead connection after %d s, and the manual says two minutes", seconds)
+	}
+}
+
 func TestPostgresHintWorksWithAClosedSchema(t *testing.T) {
 	t.Parallel()
 	server := postgrestest.Start(t)

@@ -4,7 +4,11 @@ package mysql
 
 import (
 	"context"
+	"fmt"
+	"os"
 	"os/exec"
+	"path/filepath"
+	"regexp"
 	"testing"
 	"time"
 
@@ -26,5 +30,43 @@ func TestVersionsMysqldump(t *testing.T) {
 			t.Fatalf("mysqldump: %v\n%s", err, out)
 		}
 		k.release(t)
+	}
+}
+
+// TestVersionsRecoveryByTheManual loads the manual's dump into a new server, and replays the binary log with dlock's later writes.
+func TestVersionsRecoveryByTheManual(t *testing.T) {
+	t.Parallel()
+	page, err := os.ReadFile("../../docs/backends/mysql.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := t.TempDir()
+	// These test servers share a UUID, so their GTIDs would collide.
+	old, fresh := mysqltest.Start(t, "--log-bin=log", "--gtid-mode=OFF"), mysqltest.Start(t, "--gtid-mode=OFF")
+	shell := func(script string) {
+		t.Helper()
+		find := func(program string) string { return daemon.Find(t, program, "make test-versions") + " --no-defaults" }
+		programs := fmt.Sprintf(`mysqldump() { %s -uroot -S %s "$@"; }; mysql() { %s -uroot -S %s; }; mysqlbinlog() { %s "$@"; }; `,
+			find("mysqldump"), old.Socket(), find("mysql"), fresh.Socket(), find("mysqlbinlog"))
+		cmd := exec.CommandContext(t.Context(), "bash", "-eo", "pipefail", "-c", programs+script)
+		cmd.Dir = dir
+		if out, err := cmd.CombinedOutput(); err != nil {
+			t.Fatalf("%s: %v\n%s", script, err, out)
+		}
+	}
+	old.Do("CREATE DATABASE locks", "CREATE DATABASE app", "CREATE TABLE app.orders (id INT PRIMARY KEY)", "INSERT INTO app.orders VALUES (1)")
+	job := keep(t, use(t, old.URL("locks")), leaseOf("j", backendtest.Exclusive, time.Minute))
+	shell(string(regexp.MustCompile(`(?m)^mysqldump .*`).Find(page)))
+	job.release(t)
+	old.Do("INSERT INTO app.orders VALUES (2)", "FLUSH BINARY LOGS")
+
+	dump, err := os.ReadFile(filepath.Join(dir, "dump.sql"))
+	position := regexp.MustCompile(`_LOG_FILE='(.*)', \w+_LOG_POS=(\d+)`).FindSubmatch(dump)
+	if position == nil {
+		t.Fatalf("the dump has no position in the binary log (%v)", err)
+	}
+	shell(fmt.Sprintf("mysql <dump.sql; mysqlbinlog --start-position=%s %s/data/%s | mysql", position[2], old.Dir, position[1]))
+	if n := fresh.Conn("app").Number("SELECT COUNT(*) FROM orders"); n != 2 {
+		t.Errorf("the recovery ends with %d of 2 orders", n)
 	}
 }
