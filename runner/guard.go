@@ -7,6 +7,7 @@ import (
 	"os"
 	"runtime"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"syscall"
@@ -107,9 +108,14 @@ func (g *Guard) Close() {
 	}
 }
 
-// guardEnv is the environment of a guard process. It must not contain the mark of any run.
+// parentVariable tells a guard process who has started it. It may have been adopted before it can ask the kernel.
+const parentVariable = "LOCK_GUARD_PARENT"
+
+// guardEnv returns the environment of a guard process. It must not contain the mark of any run.
 // The process does one thing after another; with one processor the Go runtime starts sooner.
-var guardEnv = []string{"GOMAXPROCS=1"}
+func guardEnv(parent int) []string {
+	return []string{"GOMAXPROCS=1", parentVariable + "=" + strconv.Itoa(parent)}
+}
 
 // start starts a guard process. It inherits only its end of the connection.
 func (g *Guard) start() error {
@@ -137,7 +143,7 @@ func (g *Guard) start() error {
 	if err == nil {
 		fd := uintptr(theirs)
 		attr := &syscall.ProcAttr{
-			Dir: "/", Env: guardEnv, Files: []uintptr{fd, fd, fd},
+			Dir: "/", Env: guardEnv(os.Getpid()), Files: []uintptr{fd, fd, fd},
 			Sys: &syscall.SysProcAttr{Setsid: !g.stayInSession, Setpgid: g.stayInSession},
 		}
 		g.pid, err = syscall.ForkExec(path, []string{guardName}, attr)

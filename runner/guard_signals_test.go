@@ -27,6 +27,14 @@ func TestSignalToTheGuardReachesAWaitingRun(t *testing.T) {
 	}
 }
 
+// awaitGuardPID returns as soon as the guard process exists.
+func awaitGuardPID(g *Guard) int {
+	for g.is(0) {
+		runtime.Gosched()
+	}
+	return g.pid
+}
+
 // cancelStartingGuard sends SIGTERM to the guard process as early as it can. It returns 0 if that reaches this process in
 // either way.
 func cancelStartingGuard() int {
@@ -34,10 +42,7 @@ func cancelStartingGuard() int {
 	signals.Await()
 	g := StartGuard()
 	defer g.Close()
-	for g.is(0) {
-		runtime.Gosched()
-	}
-	_ = unix.Kill(g.pid, unix.SIGTERM)
+	_ = unix.Kill(awaitGuardPID(g), unix.SIGTERM)
 	for guard, _ := proc.Get(g.pid); lives(guard); runtime.Gosched() {
 		if len(signals.C) > 0 {
 			return 0
@@ -57,5 +62,50 @@ func TestSignalToAStartingGuardCancelsTheRun(t *testing.T) {
 		if out, err := exec.Command(self, "cancelled").CombinedOutput(); err != nil {
 			t.Fatalf("%v\n%s", err, out)
 		}
+	}
+}
+
+// abandonGuard exits while its guard process has no orders, and lends the socket to the test. With early, the guard process is
+// suspended before it can look at its parent.
+func abandonGuard(early bool) {
+	g := StartGuard()
+	if early {
+		_ = unix.Kill(awaitGuardPID(g), unix.SIGSTOP)
+	}
+	lendSocket(g)
+	if !early {
+		readable(g.socket, patience) // the test reads that it is ready
+	}
+	os.Exit(0)
+}
+
+func TestGuardSendsNoSignalToItsNewParent(t *testing.T) {
+	t.Parallel()
+	for _, when := range []string{"early", "ready"} {
+		t.Run("adopted when "+when, func(t *testing.T) {
+			t.Parallel()
+			r := newRun(t, "")
+			r.Args = []string{r.Path, "no-init", r.Path, "abandon-guard", when}
+			inbox := r.borrowSocket()
+			r.launch()
+			guard := r.awaitGuard(0)
+			defer signalAll(unix.SIGKILL, guard)
+			g := &Guard{pid: guard.PID, socket: receiveSocket(t, inbox)}
+			signalAll(unix.SIGCONT, guard)
+			if err := g.awaitReady(in(patience)); err != nil {
+				t.Fatal(err)
+			}
+
+			signalAll(unix.SIGTERM, guard)
+			eventually(t, "the guard's receipt", func() bool {
+				select {
+				case <-r.waited:
+					t.Fatalf("the new parent has ended: %v", r.ProcessState)
+				default:
+				}
+				data, _ := g.read(0)
+				return len(parseReceipts(data)) > 0
+			})
+		})
 	}
 }

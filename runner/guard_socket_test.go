@@ -40,6 +40,20 @@ func (r *run) borrowSocket() *os.File {
 	return inbox
 }
 
+// receiveSocket takes the socket out of the result of borrowSocket.
+func receiveSocket(t *testing.T, inbox *os.File) int {
+	t.Helper()
+	rights := make([]byte, unix.CmsgSpace(4))
+	_, size, _, _, err := unix.Recvmsg(int(inbox.Fd()), make([]byte, 1), rights, unix.MSG_DONTWAIT|unix.MSG_CMSG_CLOEXEC)
+	messages, _ := unix.ParseSocketControlMessage(rights[:size])
+	if len(messages) == 0 {
+		t.Fatalf("the run has lent no socket: %v", err)
+	}
+	fds, _ := unix.ParseUnixRights(&messages[0])
+	t.Cleanup(func() { unix.Close(fds[0]) })
+	return fds[0]
+}
+
 func TestGuardKillsWhileItsSocketStaysOpen(t *testing.T) {
 	t.Parallel()
 	r := newRun(t, "-lend-socket -kill-in 1h", "sh", "-c", "setsid sleep 301 & "+tree)

@@ -140,7 +140,7 @@ func TestGuardIgnoresSignalsAndHasNothingOfOurs(t *testing.T) {
 	_ = unix.Kill(guard.PID, unix.SIGHUP)
 	// It may have a file of /proc open for a moment.
 	eventually(t, "the guard to have nothing of ours", func() bool { return guardHasOnly(guard.PID, r.keep) })
-	if env, _ := os.ReadFile(procDir(guard.PID) + "/environ"); string(env) != guardEnv[0]+"\x00" {
+	if env, _ := os.ReadFile(procDir(guard.PID) + "/environ"); string(env) != strings.Join(guardEnv(r.Process.Pid), "\x00")+"\x00" {
 		t.Errorf("the guard has another environment than its own: %q", env)
 	}
 	if sid, _ := unix.Getsid(guard.PID); sid != guard.PID {
