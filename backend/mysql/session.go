@@ -31,7 +31,7 @@ type session struct {
 	hasQueueLock bool             // its request is the first in the queue
 	idleLimit    time.Duration    // how long the server keeps it without a request
 	stays        bool             // the server keeps it for longer than that
-	broken       bool             // its last statement may still run, or it was closed
+	broken       bool             // its last statement may still run, or it was closed or retired
 	blocked      atomic.Bool      // its statement was interrupted since the table is locked, see interruptIfBlocked
 	opened       boottime.Instant // just before it was opened
 	parkedAt     boottime.Instant
