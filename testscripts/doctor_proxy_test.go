@@ -47,7 +47,7 @@ func TestDoctorNamesTheProxy(t *testing.T) {
 	names := func(proxy, hint string) string {
 		return "warn proxy the request went through the proxy " + proxy + ", so the error may come from there hint: if " + hint
 	}
-	const bypass = "locks.invalid needs no proxy, add it to the list in no_proxy"
+	const bypass = "locks.invalid needs no proxy, add it to the list in no_proxy or NO_PROXY, whichever is set, or to both if both are"
 	for _, tt := range []struct {
 		name, url, proxy string
 		variables        []string
