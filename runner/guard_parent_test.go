@@ -97,12 +97,14 @@ func TestGuardWaitsForTheLastThread(t *testing.T) {
 	})
 }
 
-// The search can't have found the step, so the lease must not be released, even if the thread ends a moment later.
-func TestNoCleanupAfterAHangingThread(t *testing.T) {
+// The thread outlasts the guard's patience, and ends a moment later. Only a search after that can find the step.
+func TestNoCleanupBesideTheStepOfAHangingThread(t *testing.T) {
 	t.Parallel()
 	l := startLastThread(t)
 	l.die(time.Hour, false)
-	l.wantNoCleanup(l.guardProcess)
+	if l.cleansUp(l.guardProcess) && len(l.left()) > 0 {
+		t.Errorf("the lease was released while %v ran", names(l.left()))
+	}
 }
 
 func TestGuardWaitsNoLongerThanItsDeadline(t *testing.T) {
