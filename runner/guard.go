@@ -108,7 +108,7 @@ func (g *Guard) Close() {
 	}
 }
 
-// parentVariable tells a guard process who has started it. It may have been adopted before it can ask the kernel.
+// parentVariable gives a guard process the PID of its dlock. The guard may be adopted before it can ask the kernel.
 const parentVariable = "LOCK_GUARD_PARENT"
 
 // guardEnv returns the environment of a guard process. It must not contain the mark of any run.
