@@ -10,8 +10,9 @@ import (
 // signal it kills only that shell. The rest of a pipeline then looks like a daemon, but is unfinished work.
 type innerSessions map[int]proc.Process
 
-// note adds the sessions whose leaders still descend from root. It runs often, so it reads only the nearest descendants.
-func (s innerSessions) note(root int, childrenOf func(pid int) []int) {
+// note adds the sessions whose leaders still descend from root. It runs often, so it reads only the nearest descendants,
+// and returns these with root.
+func (s innerSessions) note(root int, childrenOf func(pid int) []int) (nearest []int) {
 	const mostProcesses = 64
 	queue := []int{root}
 	for i := 0; i < min(len(queue), mostProcesses); i++ {
@@ -22,6 +23,7 @@ func (s innerSessions) note(root int, childrenOf func(pid int) []int) {
 			s[id] = leader
 		}
 	}
+	return queue[:min(len(queue), mostProcesses)]
 }
 
 // abandoned reports whether the leader of a noted session has ended.

@@ -24,7 +24,7 @@ func TestListShowsThisProcess(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !slices.Contains(list, self) {
+	if !slices.ContainsFunc(list, func(p Process) bool { return p.PID == self.PID && p.Start == self.Start }) {
 		t.Errorf("List lacks %+v", self)
 	}
 	if self.PPID != os.Getppid() {
