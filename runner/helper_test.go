@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -272,6 +273,13 @@ func needsLinux(t *testing.T, what string) {
 	if !proc.Subreapers {
 		t.Skip("only the code for Linux has " + what)
 	}
+}
+
+// becomeTracer keeps the test on one thread, as ptrace(2) demands. That thread must outlive the test, or the runs that
+// other tests have started from it would get their Pdeathsig.
+func becomeTracer(t *testing.T) {
+	runtime.LockOSThread()
+	t.Cleanup(runtime.UnlockOSThread)
 }
 
 // suspend stops the run's own process.

@@ -3,12 +3,14 @@
 package runner
 
 import (
+	"bytes"
 	"os"
 	"path/filepath"
 	"testing"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/dlock/dlock/internal/boottime"
 	"github.com/dlock/dlock/internal/proc"
 )
 
@@ -84,4 +86,27 @@ func TestNestedRunDoesNotShelterItsGroup(t *testing.T) {
 	if n := steps() - before; before == 0 || n > 20 { // a few may fit between two rounds
 		t.Errorf("the command started %d processes before it was killed, and %d afterwards", before, n)
 	}
+}
+
+// If an outer and a nested run are killed together, the outer guard finds the cleanup process of the nested one.
+func TestKillerLeavesAStartingCleanupAlone(t *testing.T) {
+	t.Parallel()
+	needsLinux(t, "a cleanup process")
+	becomeTracer(t)
+	r := newRun(t, "")
+	r.Args, r.Env = []string{cleanupName}, []string{}
+	r.Stdin = bytes.NewReader(cleanupInput(r.log, r.mark))
+	r.SysProcAttr.Ptrace = true // halts it before its first instruction
+	if err := r.Start(); err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = r.Wait() }()
+	_, _ = unix.Wait4(r.Process.Pid, nil, 0, nil)
+	cleanup, _ := proc.Get(r.Process.Pid)
+	new(killer).kill([]proc.Process{cleanup}, group{}, boottime.Instant(0))
+	if err := unix.PtraceDetach(cleanup.PID); err != nil {
+		_ = r.Process.Kill()
+		t.Fatal(err)
+	}
+	r.wantCleanup()
 }
