@@ -26,8 +26,8 @@ func (s innerSessions) note(root int, childrenOf func(pid int) []int) (nearest [
 	return queue[:min(len(queue), mostProcesses)]
 }
 
-// abandoned reports whether the leader of a noted session has ended.
+// abandoned reports whether the leader of a noted session has ended, or is about to: su exits as soon as it has sent SIGKILL.
 func (s innerSessions) abandoned(id int) bool {
 	leader, noted := s[id]
-	return noted && !lives(leader)
+	return noted && (leader.Dying() || !lives(leader))
 }

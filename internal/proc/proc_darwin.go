@@ -88,6 +88,9 @@ func (p Process) Ignores(sig syscall.Signal) bool {
 	return info.Proc.P_sigignore&(1<<(sig-1)) != 0
 }
 
+// Dying is unknown on this system.
+func (Process) Dying() bool { return false }
+
 // ShortName returns the beginning of the name of a process's program.
 func ShortName(pid int) string {
 	info, _ := infoOf(pid)

@@ -40,6 +40,9 @@ func (Process) Forked() bool { return false }
 // Ignores is unknown on this system.
 func (Process) Ignores(syscall.Signal) bool { return false }
 
+// Dying is unknown on this system.
+func (Process) Dying() bool { return false }
+
 // Now returns 0, the Start of all processes on this system.
 func Now() uint64 { return 0 }
 
