@@ -1,0 +1,40 @@
+package status
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/locks/schedule"
+)
+
+// PastFailure is the newest failed period of a job that has succeeded since.
+type PastFailure struct {
+	Lock      string
+	Ended     time.Time // on the clock of the service
+	Text      string
+	InFinding bool // a finding of the job stands for it too
+}
+
+func (r Report) pastFailure(s backend.Status, job schedule.Health) PastFailure {
+	ago := s.Period.Now.Sub(job.LastFailure.At)
+	precedesGapEnd := job.Gap != nil && ago >= job.Gap.EndedAgo
+	return PastFailure{
+		Lock: s.Name, Ended: job.LastFailure.At,
+		Text:      fmt.Sprintf("(%s): %s; last run %s", scheduleOf(job), r.describePastFailure(job, ago), r.describeRun(*job.Ended)),
+		InFinding: job.FailsRepeatedly() || job.Overdue || precedesGapEnd,
+	}
+}
+
+// describePastFailure gives the details as long as the history has them.
+func (r Report) describePastFailure(job schedule.Health, ago time.Duration) string {
+	isUnstarted := func(e schedule.Event) bool { return e.Kind == schedule.Unstarted || e.Kind == schedule.Lost }
+	if i := slices.IndexFunc(job.Events, isUnstarted); i >= 0 && job.LastFailure.Unstarted {
+		return "last failure " + r.describeEvent(job.Events[i])
+	}
+	if run := lastFailure(job); run != nil {
+		return "last failure " + r.describeRun(*run)
+	}
+	return "a run failed at " + r.clock(ago)
+}
