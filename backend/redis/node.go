@@ -25,7 +25,7 @@ const resubscribePause = 500 * time.Millisecond
 
 // NewNode returns a Node for one server. It connects when it is first used.
 func NewNode(opts Options) *Node {
-	opts.allowGarnet = true
+	opts.isNode = true
 	return &Node{New(opts)}
 }
 
