@@ -20,8 +20,11 @@ type idleJob struct {
 }
 
 func startIdleJob(b *testing.B, dir string, flags ...string) idleJob {
-	run := slices.Concat(wrapper{filepath.Join(binDir, "dlock"), "run", "-v", "-b", "file://" + dir}, flags, wrapper{"j", "--"})
-	c := run.command("sh", "-c", "echo $((6 * 7)) runs; exec sleep 3600")
+	return slices.Concat(wrapper{filepath.Join(binDir, "dlock"), "run", "-v", "-b", "file://" + dir}, flags, wrapper{"j", "--"}).startIdle(b)
+}
+
+func (w wrapper) startIdle(b *testing.B) idleJob {
+	c := w.command("sh", "-c", "echo $((6 * 7)) runs; exec sleep 3600")
 	out, err := c.StdoutPipe()
 	if err == nil {
 		c.Stderr = c.Stdout
