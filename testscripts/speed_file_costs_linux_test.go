@@ -102,6 +102,7 @@ func BenchmarkFileCostHolders(b *testing.B) {
 				return func() time.Duration {
 					before := cpuTimeSoFar(b, holders)
 					own := run.cpuTime(b, "true")
+					time.Sleep(time.Second) // a holder may look at its lock file again after a change
 					return own + cpuTimeAtRest(b, holders) - before
 				}
 			})

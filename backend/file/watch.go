@@ -4,6 +4,7 @@ import (
 	"context"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 
 	"github.com/fsnotify/fsnotify"
 	"golang.org/x/sys/unix"
@@ -14,6 +15,7 @@ import (
 // watch reports that the record of a lock was replaced. addFile and follow add further events.
 type watch struct {
 	changed  chan struct{} // has room for one message, which may stand for several changes
+	unusual  atomic.Bool   // one of them wasn't the exchange of a record, which each start and end causes
 	watcher  *fsnotify.Watcher
 	followed map[string]context.CancelFunc // by the token of a holder
 }
@@ -92,8 +94,14 @@ func (w *watch) markWhenUnlocked(d *dir, name string) context.CancelFunc {
 	return stop
 }
 
-// mark reports a change.
+// mark reports an unusual change.
 func (w *watch) mark() {
+	w.unusual.Store(true)
+	w.wake()
+}
+
+// wake reports a change.
+func (w *watch) wake() {
 	select {
 	case w.changed <- struct{}{}:
 	default:
@@ -108,7 +116,12 @@ func (w *watch) relay(state string) {
 			if !ok {
 				return
 			}
-			if name := filepath.Base(event.Name); filepath.Dir(event.Name) == state && name != recordName && name != legacyRecordName {
+			name, inState := filepath.Base(event.Name), filepath.Dir(event.Name) == state
+			if inState && name != recordName && name != legacyRecordName {
+				continue
+			}
+			if inState && !event.Has(fsnotify.Write) { // dlock never writes its record in place
+				w.wake()
 				continue
 			}
 		case _, ok := <-w.watcher.Errors: // after an overflow, for example, an event may be missing
