@@ -102,7 +102,6 @@ func BenchmarkFileCostHolders(b *testing.B) {
 				return func() time.Duration {
 					before := cpuTimeSoFar(b, holders)
 					own := run.cpuTime(b, "true")
-					time.Sleep(time.Second) // a holder may look at its lock file again after a change
 					return own + cpuTimeAtRest(b, holders) - before
 				}
 			})

@@ -89,7 +89,10 @@ func (l *lock) lockMutex(ctx context.Context, how int) (*os.File, error) {
 // load reads the record, and removes holders whose process has died or whose lease has ended. A damaged
 // record has no holders. That is safe: the kernel keeps the lock of a dlock run, and only a crash of the
 // machine can damage the record of a detached lock, which may end the lock too.
-func (l *lock) load() (*stored, error) {
+func (l *lock) load() (*stored, error) { return l.loadWith(l.alive) }
+
+// loadWith is load with another test of a holder's process.
+func (l *lock) loadWith(alive func(token string) bool) (*stored, error) {
 	s, err := l.readRecord(recordName)
 	if errors.Is(err, errDamaged) {
 		s, err = &stored{problem: err}, nil
@@ -102,7 +105,7 @@ func (l *lock) load() (*stored, error) {
 		return nil, err
 	}
 	s.RemoveCrashed(func(h record.Holder) bool {
-		crashed := h.Expires == 0 && !l.alive(h.Token)
+		crashed := h.Expires == 0 && !alive(h.Token)
 		if crashed {
 			s.dead = append(s.dead, processPrefix+h.Token)
 		}
