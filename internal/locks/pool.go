@@ -9,6 +9,7 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/internal/backoff"
+	"github.com/dlock/dlock/internal/batch"
 	"github.com/dlock/dlock/internal/held"
 	"github.com/dlock/dlock/internal/locks/acquire"
 	"github.com/dlock/dlock/internal/locks/owner"
@@ -119,6 +120,7 @@ func (a *Acquisition) blocksOneOf(ctx context.Context, holders []backend.Holder)
 
 // tryMembers asks for each member once. If all are busy, the *backend.BusyError has all their holders.
 func (a *Acquisition) tryMembers(ctx context.Context, names []string) (Lock, error) {
+	ctx = batch.With(ctx)
 	all := &backend.BusyError{}
 	for _, name := range names {
 		req := a.memberRequest(name)
