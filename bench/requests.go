@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/contend"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 // A server counts the requests of all its clients together. To notice other clients, bench also reads the counter while its
@@ -44,8 +44,8 @@ func measureTraffic(ctx context.Context, b backend.Backend, work func()) (busy, 
 	if !ok {
 		return traffic{}, traffic{}, false
 	}
-	late, lateOK := trafficDuring(ctx, counter, func() { _ = contend.Sleep(ctx, settleTime) })
-	idle, idleOK := trafficDuring(ctx, counter, func() { _ = contend.Sleep(ctx, idleTime) })
+	late, lateOK := trafficDuring(ctx, counter, func() { _ = retry.Sleep(ctx, settleTime) })
+	idle, idleOK := trafficDuring(ctx, counter, func() { _ = retry.Sleep(ctx, idleTime) })
 	busy.add(late)
 	return busy, idle, lateOK && idleOK
 }

@@ -25,13 +25,13 @@ func (s Service) faults(l backend.Limits) (tests []test) {
 			test{"a lease counts from the request", leaseCountsFromRequest, nil},
 			test{"a hold has one fencing token after a lost reply", lostReplyKeepsOneFence, nil})
 	}
-	if s.DialVia != nil && canReportAnswers() {
+	if s.DialVia != nil {
 		tests = append(tests, test{"slow is not down", slowIsNotDown, nil})
 	}
 	if s.DialVia != nil && !l.EndsWithConnection {
 		tests = append(tests, test{"a renewal leaves silent connections", renewalLeavesSilentConnections, nil})
 	}
-	if s.DialVia != nil && usesHTTP(l) && canReportAnswers() {
+	if s.DialVia != nil && usesHTTP(l) {
 		tests = append(tests, test{"a queued renewal is not repeated", queuedRenewalIsNotRepeated, nil})
 	}
 	if s.Newer != nil {

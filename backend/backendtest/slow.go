@@ -3,7 +3,6 @@ package backendtest
 import (
 	"context"
 	"errors"
-	"runtime/debug"
 	"slices"
 	"sync"
 	"testing"
@@ -17,12 +16,6 @@ import (
 
 // slowAnswer is shorter than the timeout of any attempt, but a few in a row are longer.
 const slowAnswer = 1200 * time.Millisecond
-
-// canReportAnswers reports whether the service under test may import package retry. One in another module can't.
-func canReportAnswers() bool {
-	info, ok := debug.ReadBuildInfo()
-	return ok && info.Main.Path == "github.com/dlock/dlock"
-}
 
 // slowIsNotDown takes, renews, records and releases on a server that answers slowly and has dropped its connections. Each
 // operation has its own client and lock, so that it has to connect first, and all of them can wait at the same time.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/contend"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 // pausing is a script that needs four seconds for each try.
@@ -17,7 +18,7 @@ type pausing struct {
 }
 
 func (p *pausing) Try(ctx context.Context) (backend.Hold, error) {
-	if contend.Sleep(ctx, 4*time.Second) != nil {
+	if retry.Sleep(ctx, 4*time.Second) != nil {
 		p.abandoned++
 		return nil, errDown
 	}

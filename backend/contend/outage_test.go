@@ -9,6 +9,7 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/contend"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 // down is a service that does not work until a certain time.
@@ -20,7 +21,7 @@ type down struct {
 
 func (d *down) request(ctx context.Context) error {
 	if !time.Now().Before(d.until) {
-		return contend.Sleep(ctx, 500*time.Millisecond)
+		return retry.Sleep(ctx, 500*time.Millisecond)
 	}
 	if d.silent {
 		<-ctx.Done()
@@ -71,7 +72,7 @@ func TestNamedOutageIsOutlasted(t *testing.T) {
 			return err
 		},
 		"release": func(ctx context.Context, d *down, outage time.Duration) error {
-			ctx, cancel := context.WithTimeout(ctx, contend.Outlast(outage))
+			ctx, cancel := context.WithTimeout(ctx, retry.Outlast(outage))
 			defer cancel()
 			return contend.Release(ctx, d.request)
 		},
@@ -126,7 +127,7 @@ func TestTimeBetweenTwoOutagesIsUsed(t *testing.T) {
 			return err
 		},
 		"release": func(ctx context.Context, service *flapping) error {
-			ctx, cancel := context.WithTimeout(ctx, contend.Outlast(outage))
+			ctx, cancel := context.WithTimeout(ctx, retry.Outlast(outage))
 			defer cancel()
 			return contend.Release(ctx, func(ctx context.Context) error {
 				_, err := service.Try(ctx)

@@ -8,13 +8,14 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/contend"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 // slow needs five seconds for each new connection.
 type slow struct{ script }
 
 func (*slow) Try(ctx context.Context) (backend.Hold, error) {
-	if contend.Sleep(ctx, 5*time.Second) != nil {
+	if retry.Sleep(ctx, 5*time.Second) != nil {
 		return nil, errDown
 	}
 	return hold{}, nil

@@ -9,6 +9,7 @@ import (
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/internal/cleanup"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 // stuck is a service that never answers a withdrawal.
@@ -53,7 +54,7 @@ func (o *outages) Try(context.Context) (backend.Hold, error) {
 	return nil, errBusy
 }
 
-func (*outages) Wait(ctx context.Context) error { return contend.Sleep(ctx, time.Second) }
+func (*outages) Wait(ctx context.Context) error { return retry.Sleep(ctx, time.Second) }
 
 func (o *outages) Withdraw(ctx context.Context) {
 	began := time.Now()

@@ -257,7 +257,7 @@ func TestOnlyUsefulAnswersExtendTheWait(t *testing.T) {
 					all.Go(func() {
 						ctx, cancel := retry.WithBudget(t.Context(), budget)
 						defer cancel()
-						if contend.Retry(ctx, keepAlive) != nil {
+						if retry.Do(ctx, retry.Record, keepAlive) != nil {
 							failed.Add(1)
 						}
 					})

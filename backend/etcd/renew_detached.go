@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/internal/boottime"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 // errAgain means that a renewal has not extended the lease yet, and must read the entry again.
@@ -22,7 +22,7 @@ func (h *hold) renewDetached(ctx context.Context) (backend.Lease, error) {
 		if !errors.Is(err, errAgain) && !errors.Is(err, errLease) {
 			return l, err
 		}
-		_ = contend.Sleep(ctx, rand.N(renewPause)) // if ctx ends, the next request reports it
+		_ = retry.Sleep(ctx, rand.N(renewPause)) // if ctx ends, the next request reports it
 	}
 }
 

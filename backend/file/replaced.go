@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/contend"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 // replacedPoll is how often a holder checks that its lock file still has its name. Otherwise another job can lock the
@@ -29,7 +29,7 @@ func (l *pathLock) Lost() <-chan error {
 
 // reportLoss checks the path until the lock is lost or released.
 func (l *pathLock) reportLoss() {
-	for ctx := context.Background(); contend.Sleep(ctx, replacedPoll) == nil; {
+	for ctx := context.Background(); retry.Sleep(ctx, replacedPoll) == nil; {
 		if _, err := l.Renew(ctx); errors.Is(err, errReleased) {
 			return
 		} else if err != nil {

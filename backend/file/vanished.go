@@ -9,6 +9,7 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/contend"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 // memory is what a waiter has seen of the holders. If somebody removes the files of the lock, or restores older ones,
@@ -59,7 +60,7 @@ func (m *memory) vanish() {
 
 // outlast waits until the holders of a vanished lock have ended.
 func (m *memory) outlast(ctx context.Context) error {
-	if err := contend.Sleep(ctx, m.leases.Left()); err != nil {
+	if err := retry.Sleep(ctx, m.leases.Left()); err != nil {
 		return err
 	}
 	if m.lockFile != nil {

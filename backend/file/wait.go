@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/dlock/dlock/backend/contend"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 // Wait waits in the kernel until this request is the first in the queue, and then for the lock file.
@@ -51,7 +51,7 @@ func (a *acquisition) waitInQueue(ctx context.Context) error {
 	watcher.Go(func() {
 		defer cancel()
 		every := min(time.Second+time.Duration(a.ahead)*firstLook, rarestLook) // in a long queue, most waiters look rarely
-		for pause := firstLook; contend.Sleep(ctx, pause) == nil; pause = every {
+		for pause := firstLook; retry.Sleep(ctx, pause) == nil; pause = every {
 			if a.checkDirectories() != nil || !stillNamed(a.state, queueName, queue) || a.passStalled(ctx) {
 				return
 			}

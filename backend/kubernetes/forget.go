@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/backend/record"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 // dateMargin is how much two clients may disagree about the clock of one server, see record.HTTPTime.
@@ -29,7 +29,7 @@ func (b *Backend) Forget(ctx context.Context, name string) error {
 		return nil
 	}
 	if ahead := record.Time(s.Fence).Add(dateMargin).Sub(s.now); ahead <= 2*dateMargin {
-		if err := contend.Sleep(ctx, ahead); err != nil {
+		if err := retry.Sleep(ctx, ahead); err != nil {
 			return err
 		}
 		if err := b.remove(ctx, s.Metadata); code(err) != http.StatusForbidden {

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/backend/record"
 	"github.com/dlock/dlock/internal/boottime"
 	"github.com/dlock/dlock/internal/httpclient"
@@ -114,7 +113,7 @@ func (b *Backend) changeFrom(ctx context.Context, name string, guess func() *lea
 			return stored, err
 		}
 		if conflicts > 0 { // on a slow server, a short pause could keep it in step with the holder's renewals
-			_ = contend.Sleep(ctx, rand.N(firstPause+boottime.Now().Sub(stored.sent)/2)) // the next request reports the end of ctx
+			_ = retry.Sleep(ctx, rand.N(firstPause+boottime.Now().Sub(stored.sent)/2)) // the next request reports the end of ctx
 		}
 	}
 }

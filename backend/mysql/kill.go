@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/internal/retry"
 )
 
@@ -44,7 +43,7 @@ func (s *session) kill(ctx context.Context, id uint64) error {
 			return err
 		}
 		ctx = retry.Aside(ctx) // a connection that doesn't end is no progress
-		if err := contend.Sleep(ctx, 2*time.Millisecond); err != nil {
+		if err := retry.Sleep(ctx, 2*time.Millisecond); err != nil {
 			return s.b.translate(err)
 		}
 	}

@@ -66,7 +66,6 @@ func New(opts Options) *Backend {
 	if opts.alert == nil {
 		opts.alert = opts.Warn
 	}
-	opts.Pessimistic = opts.Pessimistic || opts.Mode == Pessimistic
 	b := &Backend{opts: opts, clock: boottime.Now}
 	b.pool = pool{holders: sqlcommon.ForHolders(opts.address()), others: sqlcommon.ForOthers(opts.address())}
 	b.waiters = waiters{dedicated: make(chan struct{}, dedicatedWaiters), queues: map[string]*localQueue{}}

@@ -3,7 +3,6 @@ package postgres
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"os"
 	"strings"
 	"sync"
@@ -23,7 +22,6 @@ func (b *Backend) config(credentials *Options) (*pgconn.Config, error) {
 	c.Database, c.User = b.opts.database(), credentials.Server.User
 	c.ChannelBinding, c.RequireAuth = cmp.Or(credentials.settings.get("channel_binding"), "prefer"), credentials.settings.get("require_auth")
 	c.RuntimeParams = map[string]string{"client_encoding": "UTF8", "application_name": server.ApplicationName}
-	maps.Copy(c.RuntimeParams, server.Runtime)
 	if server.Options != "" {
 		c.RuntimeParams["options"] = server.Options
 	}

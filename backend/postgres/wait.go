@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/backend/record"
 	"github.com/dlock/dlock/internal/retry"
 )
@@ -26,7 +25,7 @@ func (b *Backend) polls() bool { return b.pooled.Load() || b.pool.isCrowded() }
 // Wait waits for a notification.
 func (st store) Wait(ctx context.Context, token string, d time.Duration) (record.Document, error) {
 	if st.b.polls() {
-		_ = contend.Sleep(ctx, d)
+		_ = retry.Sleep(ctx, d)
 		return record.Document{}, nil
 	}
 	l, channel := &st.b.listener, channelOf(token)

@@ -76,7 +76,7 @@ func (e *Engine) Revoke(ctx context.Context, name, prefix string, immediately bo
 		return found, err
 	}
 	_, err = e.change(ctx, name, "", shortPause, nil, func(r *Record, s *snapshot) error {
-		h, err := r.RevokeBy(s.Now, prefix, immediately, backend.Revoker(ctx))
+		h, err := r.Revoke(s.Now, prefix, immediately, backend.Revoker(ctx))
 		found = h.Status(s.Now)
 		return err
 	})
@@ -166,7 +166,7 @@ func giveWay(ctx context.Context, conflicts int, longest time.Duration, end time
 	if conflicts > 3 && !end.IsZero() && time.Until(end) < pause+reserve {
 		return errCrowded
 	}
-	if contend.Sleep(ctx, pause) != nil {
+	if retry.Sleep(ctx, pause) != nil {
 		return errCrowded
 	}
 	return nil

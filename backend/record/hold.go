@@ -66,12 +66,8 @@ func (r *Record) Detach(now Time, token string, left time.Duration, ran *backend
 // Revoke takes the lock away from the holder whose token starts with prefix, and returns that
 // holder. A dlock run keeps the lock until it has stopped its command, unless immediately is set.
 // The error is ErrLost if no token starts with prefix, and ErrInvalid if several do.
-func (r *Record) Revoke(now Time, prefix string, immediately bool) (Holder, error) {
-	return r.RevokeBy(now, prefix, immediately, "")
-}
-
-// RevokeBy is Revoke, and stores who did it. The error of the holder's next renewal names the first revoker.
-func (r *Record) RevokeBy(now Time, prefix string, immediately bool, who string) (Holder, error) {
+// It stores who did it. The error of the holder's next renewal names the first revoker.
+func (r *Record) Revoke(now Time, prefix string, immediately bool, who string) (Holder, error) {
 	r.Expire(now)
 	found, err := backend.Match(r.Holders, func(h Holder) string { return h.Token }, prefix)
 	if err != nil {

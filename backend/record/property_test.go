@@ -202,7 +202,7 @@ func (w *world) checkHeld(t *rapid.T, what string, b *belief, err error) {
 func (w *world) revoke(t *rapid.T) {
 	token, b := w.draw(t)
 	immediately := rapid.Bool().Draw(t, "immediately")
-	h, err := w.r.Revoke(w.now, token, immediately)
+	h, err := w.r.Revoke(w.now, token, immediately, "")
 	if b.state < holding {
 		check(t, errors.Is(err, backend.ErrLost), "revoke of nothing: %v", err)
 		return

@@ -1,7 +1,6 @@
 package record
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -18,23 +17,6 @@ type Push struct {
 	Unreached time.Duration                    // how long an unreachable waiter stays in the queue
 	Reaches   func(token string) bool          // reports whether messages reach the waiter
 	Tell      func(token string, offered bool) // notifies a waiter that it has the lock, or is the first in the queue
-
-	// Hears counts if Reaches is nil.
-	//
-	// Deprecated: use Reaches.
-	Hears func(token string) bool
-
-	// Unheard counts if Unreached is 0.
-	//
-	// Deprecated: use Unreached.
-	Unheard time.Duration
-}
-
-func (p Push) reaches(token string) bool {
-	if p.Reaches == nil {
-		return p.Hears(token)
-	}
-	return p.Reaches(token)
 }
 
 // Take is Record.Take for such a service. Waiters get a free lock first, and unreachable waiters
@@ -44,7 +26,6 @@ func (p Push) Take(r *Record, now Time, c Claim) (Holder, error) {
 	if err := c.check(); err != nil {
 		return Holder{}, err
 	}
-	c.QueueTTL = cmp.Or(c.QueueTTL, c.Place)
 	p.Expire(r, now)
 	if h := r.holder(c.Token); h != nil {
 		return h.again(c)
@@ -61,7 +42,7 @@ func (p Push) Take(r *Record, now Time, c Claim) (Holder, error) {
 			return p.grant(r, now, c), nil
 		case c.QueueTTL == 0:
 			return Holder{}, &backend.BusyError{Holders: r.live(now), Ahead: len(r.Queue)}
-		case !p.reaches(c.Token):
+		case !p.Reaches(c.Token):
 			return Holder{}, backend.ErrDenied
 		}
 		r.Queue = append(r.Queue, Waiter{Token: c.Token, Since: now})
@@ -99,8 +80,8 @@ func (p Push) promote(r *Record, now Time, seed uint64, me string) (got bool) {
 			got = true
 		case w.Token == me:
 			return got
-		case !p.reaches(w.Token):
-			r.Queue[i].Expires = min(w.Expires, now.Add(cmp.Or(p.Unreached, p.Unheard)))
+		case !p.Reaches(w.Token):
+			r.Queue[i].Expires = min(w.Expires, now.Add(p.Unreached))
 			i++
 		case open:
 			p.Tell(w.Token, true)

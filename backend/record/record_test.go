@@ -293,7 +293,7 @@ func TestAfterTheEnd(t *testing.T) {
 	for name, op := range map[string]func(r *Record, now Time) error{
 		"renew":   func(r *Record, now Time) error { _, err := r.Renew(now, "a", 0); return err },
 		"release": func(r *Record, now Time) error { return r.Release(now, "a", nil) },
-		"revoke":  func(r *Record, now Time) error { _, err := r.Revoke(now, "a", false); return err },
+		"revoke":  func(r *Record, now Time) error { _, err := r.Revoke(now, "a", false, ""); return err },
 	} {
 		var r Record
 		wants(t, name+" of nothing", op(&r, t0), backend.ErrLost)
@@ -340,7 +340,7 @@ func TestLastRun(t *testing.T) {
 	last(at(6), "a", 6*sec, failed)
 	run(at(20), "d")
 	last(at(20), "c", 15*sec, nil)
-	if _, err := r.Revoke(at(21), "d", true); err != nil {
+	if _, err := r.Revoke(at(21), "d", true, ""); err != nil {
 		t.Fatal(err)
 	}
 	last(at(21), "d", sec, nil)
@@ -379,7 +379,7 @@ func TestRevokeRun(t *testing.T) {
 	var r Record
 	took(t, &r, t0, claim("abc", exclusive))
 	for range 2 {
-		h, err := r.Revoke(t0, "ab", false)
+		h, err := r.Revoke(t0, "ab", false, "")
 		if err != nil || !h.Revoked || h.Token != "abc" {
 			t.Fatalf("revoked %+v, %v", h, err)
 		}
@@ -409,7 +409,7 @@ func TestRevokeAtOnce(t *testing.T) {
 	} {
 		var r Record
 		took(t, &r, t0, c.claim)
-		if h, err := r.Revoke(t0, "a", c.immediately); err != nil || h.Token != "a" {
+		if h, err := r.Revoke(t0, "a", c.immediately, ""); err != nil || h.Token != "a" {
 			t.Errorf("%s: revoked %+v, %v", c.name, h, err)
 		}
 		took(t, &r, t0, claim("b", exclusive))
@@ -429,7 +429,7 @@ func TestRevokePrefix(t *testing.T) {
 		"cc":     backend.ErrLost,
 		"waiter": backend.ErrLost,
 	} {
-		_, err := r.Revoke(t0, prefix, true)
+		_, err := r.Revoke(t0, prefix, true, "")
 		wants(t, "revoke "+prefix, err, want)
 	}
 	if len(r.Holders) != 3 {

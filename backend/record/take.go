@@ -1,7 +1,6 @@
 package record
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -19,11 +18,6 @@ type Claim struct {
 	Seed     uint64        // first fencing token: the time of the service in µs
 	QueueTTL time.Duration // if positive, join the queue of a busy lock for this long
 	Behind   bool          // waiters that are not in the record come first
-
-	// Place counts if QueueTTL is 0.
-	//
-	// Deprecated: use QueueTTL.
-	Place time.Duration
 }
 
 // Take grants the lock to c, or returns a *backend.BusyError if holders or earlier waiters are in
@@ -33,7 +27,6 @@ func (r *Record) Take(now Time, c Claim) (Holder, error) {
 	if err := c.check(); err != nil {
 		return Holder{}, err
 	}
-	c.QueueTTL = cmp.Or(c.QueueTTL, c.Place)
 	r.Expire(now)
 	if h := r.holder(c.Token); h != nil {
 		return h.again(c)

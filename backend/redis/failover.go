@@ -8,7 +8,6 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/internal/retry"
 )
 
@@ -91,7 +90,7 @@ func watchSentinel(ctx context.Context, c *redis.Client, moved func()) {
 			moved()
 		}
 		if err != nil {
-			_ = contend.Sleep(ctx, time.Second)
+			_ = retry.Sleep(ctx, time.Second)
 		}
 	}
 }

@@ -442,7 +442,7 @@ func (h *history) revoke() {
 	}
 	var got record.Holder
 	err := h.withoutQueue(func(r *record.Record) (err error) {
-		got, err = r.Revoke(now, token[:8], immediately)
+		got, err = r.Revoke(now, token[:8], immediately, "")
 		return err
 	})
 	if err != nil {

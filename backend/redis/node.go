@@ -9,8 +9,8 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/backend/internal/rediscommon"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 // Node is one Redis server, for the services that use plain commands or scripts of their own. Errors
@@ -107,7 +107,7 @@ func (n *Node) RefuseReplica(ctx context.Context) error { return n.b.refuseRepli
 func (n *Node) Subscribe(ctx context.Context, channel string, messages chan<- string, changes chan<- int) {
 	for ctx.Err() == nil {
 		n.receive(ctx, channel, messages, changes)
-		_ = contend.Sleep(ctx, resubscribePause)
+		_ = retry.Sleep(ctx, resubscribePause)
 	}
 }
 

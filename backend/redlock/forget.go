@@ -9,7 +9,6 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/backend/internal/rediscommon"
 	"github.com/dlock/dlock/internal/retry"
 )
@@ -38,7 +37,7 @@ func (b *Backend) Forget(ctx context.Context, name string) error {
 	forget := c.change("forget", name)
 	_, err = agreed(b, ask(ctx, b, reportLimit, func(ctx context.Context, s *server) (struct{}, error) {
 		for n := 1; ; n++ { // a minority may still know the last holder, whose release is about to arrive
-			if _, err := forget(ctx, s); !errors.Is(err, errBusy) || n == forgetTries || contend.Sleep(ctx, forgetPause) != nil {
+			if _, err := forget(ctx, s); !errors.Is(err, errBusy) || n == forgetTries || retry.Sleep(ctx, forgetPause) != nil {
 				return struct{}{}, err
 			}
 		}

@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/internal/retry"
 )
 
@@ -27,7 +26,7 @@ func (b *Backend) whileThrottled(ctx context.Context, send func() (answer, error
 			return a, err
 		}
 		pause := throttlePause + rand.N(throttlePause/5)
-		if end, ok := retry.Deadline(ctx); repeats == mostRepeats || ok && time.Until(end) < pause || contend.Sleep(ctx, pause) != nil {
+		if end, ok := retry.Deadline(ctx); repeats == mostRepeats || ok && time.Until(end) < pause || retry.Sleep(ctx, pause) != nil {
 			return a, err
 		}
 	}

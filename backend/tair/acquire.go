@@ -17,6 +17,7 @@ import (
 	"github.com/dlock/dlock/backend/record"
 	"github.com/dlock/dlock/backend/redis"
 	"github.com/dlock/dlock/internal/boottime"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 const (
@@ -164,7 +165,7 @@ func (c *acquisition) tooSlow(sent boottime.Instant) error {
 func (c *acquisition) Wait(ctx context.Context) error {
 	poll := c.poll/2 + rand.N(c.poll)
 	c.poll = min(2*c.poll, lastPoll)
-	return contend.Sleep(ctx, poll)
+	return retry.Sleep(ctx, poll)
 }
 
 // Withdraw releases a lock that an unanswered try may have taken. If a try arrives even later, the lock stays

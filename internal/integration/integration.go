@@ -6,30 +6,16 @@ package integration
 
 import (
 	"os"
-	"runtime/debug"
-	"strings"
 	"testing"
 )
 
-const (
-	variable = "DLOCK_INTEGRATION"
-	module   = "github.com/dlock/dlock"
-)
+const variable = "DLOCK_INTEGRATION"
 
-// Enabled reports whether integration tests run. They always run in other modules, whose tests call the helpers of
-// backendtest and do not know the switch.
+// Enabled reports whether integration tests run.
 func Enabled() bool {
 	// The cache of go test notices only variables that are read during a test.
-	return os.Getenv(variable) == "1" || inOtherModule()
+	return os.Getenv(variable) == "1"
 }
-
-func inOtherModule() bool {
-	info, ok := debug.ReadBuildInfo()
-	return !ok || !isOwnModule(info.Main.Path)
-}
-
-// isOwnModule includes the project's nested modules, such as testscripts/peers.
-func isOwnModule(path string) bool { return strings.HasPrefix(path+"/", module+"/") }
 
 // Needs skips a test unless integration tests run, or if it needs a program that "make test" couldn't get.
 // Benchmarks ignore the switch, since they only run on request.

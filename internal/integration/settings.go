@@ -13,7 +13,7 @@ import (
 // program keeps the environment that its test gave it. It either gets no -test flag, or inherits isolatedVariable.
 func init() {
 	runsTests := len(os.Args) > 1 && strings.HasPrefix(os.Args[1], "-test.")
-	if runsTests && os.Getenv(isolatedVariable) == "" && !inOtherModule() {
+	if runsTests && os.Getenv(isolatedVariable) == "" {
 		isolate()
 	}
 }

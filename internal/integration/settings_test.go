@@ -49,14 +49,6 @@ func TestUsersSettingsAreCleared(t *testing.T) {
 	}
 }
 
-func TestNestedModulesAreIsolatedToo(t *testing.T) {
-	for path, want := range map[string]bool{module: true, module + "/testscripts/peers": true, module + "-plugin": false} {
-		if isOwnModule(path) != want {
-			t.Errorf("%s: want %v", path, want)
-		}
-	}
-}
-
 func TestBinaryThatPlaysAProgramKeepsItsSettings(t *testing.T) {
 	const setting = "DLOCK_NAMESPACE=shop"
 	for arg, env := range map[string][]string{"run": nil, "-test.run=Helper": os.Environ()} {

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/internal/backoff"
 	"github.com/dlock/dlock/internal/locks/acquire"
 	"github.com/dlock/dlock/internal/locks/owner"
@@ -80,7 +79,7 @@ func (s *Service) AwaitRelease(ctx context.Context, name, token string, limit ti
 		case over:
 			return &backend.BusyError{Holders: []backend.Holder{h}}
 		}
-		if err := contend.Sleep(ctx, min(pauses.Next(), time.Until(end))); err != nil {
+		if err := retry.Sleep(ctx, min(pauses.Next(), time.Until(end))); err != nil {
 			return err
 		}
 	}

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/internal/boottime"
 	"github.com/dlock/dlock/internal/cleanup"
 	"github.com/dlock/dlock/internal/locks/schedule"
@@ -192,7 +191,7 @@ func (s *Service) awaitSteps(ctx context.Context, name string, h backend.Holder,
 			say.Silent()
 			return nil
 		}
-		if err := contend.Sleep(ctx, pause); err != nil {
+		if err := retry.Sleep(ctx, pause); err != nil {
 			return err
 		}
 	}

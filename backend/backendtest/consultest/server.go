@@ -18,11 +18,7 @@ import (
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/daemon"
 	"github.com/dlock/dlock/backend/backendtest/internal/datadir"
-	"github.com/dlock/dlock/internal/integration/goserver"
 )
-
-// Version is the Consul that the tests build.
-const Version = goserver.ConsulVersion
 
 // Server is one Consul server on loopback ports.
 type Server struct {

@@ -3,8 +3,6 @@ package daemon_test
 import (
 	"os"
 	"os/exec"
-	"path/filepath"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -32,49 +30,5 @@ func TestOnlyAGapExcusesAMissingServer(t *testing.T) {
 		if out, _ := c.CombinedOutput(); !strings.Contains(string(out), want) {
 			t.Errorf("without %s: no %q in %q", gap, want, out)
 		}
-	}
-}
-
-const testOfOtherModule = `package other
-
-import (
-	"os"
-	"testing"
-
-	"github.com/dlock/dlock/backend/backendtest/daemon"
-)
-
-func TestFind(t *testing.T) { daemon.Find(t, "no-such-server", "its installer") }
-
-func TestSettings(t *testing.T) { t.Log("the namespace is", os.Getenv("DLOCK_NAMESPACE")) }
-`
-
-func TestOtherModulesNeedNoSwitch(t *testing.T) {
-	source, err := filepath.Abs("../../..")
-	if err != nil {
-		t.Fatal(err)
-	}
-	goMod, err := os.ReadFile(filepath.Join(source, "go.mod"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	// With dlock's own requirements, the go command has nothing to download.
-	const dlock = "github.com/dlock/dlock"
-	otherMod := strings.Replace(string(goMod), dlock, "example.com/other", 1) +
-		"require " + dlock + " v0.0.0\nreplace " + dlock + " => " + strconv.Quote(source) + "\n"
-	dir := t.TempDir()
-	for name, text := range map[string]string{"go.mod": otherMod, "other_test.go": testOfOtherModule} {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	c := exec.Command("go", "test", "-C", dir, "-vet=off", "-v")
-	c.Env = append(os.Environ(), "DLOCK_INTEGRATION=", "GOPROXY=off", "GOWORK=off", "DLOCK_NAMESPACE=shop", "TEST_IS_ISOLATED=")
-	out, err := c.CombinedOutput()
-	if !strings.Contains(string(out), "the namespace is shop") {
-		t.Errorf("the other module's variable was cleared: %q", out)
-	}
-	if err == nil || !strings.Contains(string(out), "to install it: its installer") {
-		t.Errorf("the missing server did not fail the test: %v: %q", err, out)
 	}
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/dlock/dlock/backend/backendtest/daemon"
 	"github.com/dlock/dlock/backend/backendtest/internal/cleanenv"
 	"github.com/dlock/dlock/backend/backendtest/internal/startup"
+	"github.com/dlock/dlock/internal/integration/goserver"
 )
 
 // The tokens of the users. Admin may do everything, and Nobody may do nothing.
@@ -221,7 +222,7 @@ func Program(t testing.TB) string {
 func Elector(t testing.TB) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "elector")
-	if err := daemon.Build(path, "../peers/elector", "."); err != nil {
+	if err := goserver.Build(path, "../peers/elector", "."); err != nil {
 		t.Fatal(err)
 	}
 	return path

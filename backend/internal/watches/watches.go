@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/dlock/dlock/backend/contend"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 const (
@@ -44,7 +44,7 @@ func (l *Limit) Holder(watch func(context.Context) error) func(context.Context) 
 	return func(ctx context.Context) error {
 		if l.holders.Add(1) > mostHolders {
 			l.holders.Add(-1)
-			return contend.Sleep(ctx, holderPause)
+			return retry.Sleep(ctx, holderPause)
 		}
 		defer l.holders.Add(-1)
 		return watch(ctx)
@@ -66,7 +66,7 @@ func (l *Limit) Await(ctx context.Context, w *Waiter, lock string, rank uint64, 
 	}
 	if l.waiters.Add(1) > mostWaiters {
 		l.waiters.Add(-1)
-		return true, contend.Sleep(ctx, min(poll, time.Until(end)))
+		return true, retry.Sleep(ctx, min(poll, time.Until(end)))
 	}
 	defer l.waiters.Add(-1)
 	return watch(max(time.Millisecond, time.Until(end)))

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/internal/backoff"
 	"github.com/dlock/dlock/internal/held"
 	"github.com/dlock/dlock/internal/retry"
@@ -65,7 +64,7 @@ func (p Progress) report(ctx context.Context, look func(context.Context) (backen
 	}
 	began := time.Now()
 	pauses := backoff.New(p.FirstReport, longestSilence)
-	for contend.Sleep(ctx, pauses.Next()) == nil {
+	for retry.Sleep(ctx, pauses.Next()) == nil {
 		if wait, err := look(ctx); err == nil && ctx.Err() == nil {
 			p.StillWaiting(wait, time.Since(began))
 		}

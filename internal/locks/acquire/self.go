@@ -8,11 +8,11 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/internal/locks/cijob"
 	"github.com/dlock/dlock/internal/locks/keeper"
 	"github.com/dlock/dlock/internal/locks/owner"
 	"github.com/dlock/dlock/internal/proc"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 // parent finds the holder for which this process would wait without end.
@@ -73,7 +73,7 @@ func OnlyJobHolds(token string) bool {
 // ended. This asks only the keeper, and not the service.
 func leaveIfAwaited(ctx context.Context, holders []backend.Holder, leave func(error)) {
 	h, found := owner.Enclosing(holders, os.Getpid())
-	for found && contend.Sleep(ctx, time.Second) == nil {
+	for found && retry.Sleep(ctx, time.Second) == nil {
 		if keeper.Awaits(ctx, h.Token) {
 			leave(&ParentError{h})
 		}

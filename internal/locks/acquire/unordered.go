@@ -9,8 +9,8 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/internal/locks/owner"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 // This file orders runs with --replace that take no turn in the record: those of 0.3.0, and those that may not write it.
@@ -57,7 +57,7 @@ func (o *order) isRival(w backend.Waiter) bool {
 // confirmByQueue checks that no such run has come since this one began to wait. If it misses one, that run revokes it.
 func (o *order) confirmByQueue(ctx context.Context, since time.Time) (view, error) {
 	if o.noQueue && o.req.Owner.Replaces {
-		if err := contend.Sleep(ctx, showTime); err != nil {
+		if err := retry.Sleep(ctx, showTime); err != nil {
 			return view{}, err
 		}
 	}

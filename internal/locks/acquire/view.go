@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/internal/locks/owner"
 	"github.com/dlock/dlock/internal/precheck"
 	"github.com/dlock/dlock/internal/retry"
@@ -72,7 +71,7 @@ func (look looker) wait(ctx context.Context) (backend.Wait, error) {
 // request for the lock reports them.
 func (look looker) repeat(ctx context.Context, first, last time.Duration) iter.Seq[view] {
 	return func(yield func(view) bool) {
-		for pause := first; contend.Sleep(ctx, pause) == nil; pause = min(2*pause, last) {
+		for pause := first; retry.Sleep(ctx, pause) == nil; pause = min(2*pause, last) {
 			if v, err := look(ctx); err == nil && ctx.Err() == nil && !yield(v) {
 				return
 			}

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/internal/patience"
+	"github.com/dlock/dlock/internal/retry"
 )
 
 // limitWait returns a context that ends with errWaitOver at the end of a wait. If the service does not work then, the
@@ -20,7 +20,7 @@ func (w *waiter) limitWait(ctx context.Context, req backend.Request, outage *out
 	ctx, stop := context.WithTimeoutCause(ctx, max(0, time.Until(end))+extra, errWaitOver)
 	ctx, leave := context.WithCancelCause(ctx)
 	go func() {
-		for pause := time.Until(end); contend.Sleep(ctx, pause) == nil; pause = 100 * time.Millisecond {
+		for pause := time.Until(end); retry.Sleep(ctx, pause) == nil; pause = 100 * time.Millisecond {
 			if !outage.isShorterThan(extra) {
 				leave(errWaitOver)
 			}

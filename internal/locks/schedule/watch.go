@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/internal/debuglog"
 	"github.com/dlock/dlock/internal/retry"
 )
@@ -73,7 +72,7 @@ func (j *Job) SkipWithoutLock(ctx context.Context, watch bool) *Skip {
 		return nil
 	}
 	for began := time.Now(); watch && v.isStarting(); v = j.glance(ctx) {
-		if time.Since(began) >= settled || contend.Sleep(ctx, watchPause) != nil {
+		if time.Since(began) >= settled || retry.Sleep(ctx, watchPause) != nil {
 			return nil
 		}
 	}
@@ -85,7 +84,7 @@ func (j *Job) SkipWithoutLock(ctx context.Context, watch bool) *Skip {
 func (j *Job) WatchWinner(ctx context.Context, limit time.Duration) bool {
 	began := time.Now()
 	appeared := false
-	for pause := watchPause; contend.Sleep(ctx, pause) == nil; {
+	for pause := watchPause; retry.Sleep(ctx, pause) == nil; {
 		v := j.glance(ctx)
 		switch {
 		case v.run != nil && v.r.hasRun(v.rec.Starts):

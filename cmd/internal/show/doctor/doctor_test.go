@@ -52,7 +52,7 @@ func TestCheckRoundTrip(t *testing.T) {
 // slowService needs three connections of 4 seconds for each new session.
 type slowService struct{ backend.Backend }
 
-func (slowService) connect(ctx context.Context) error { return contend.Sleep(ctx, 12*time.Second) }
+func (slowService) connect(ctx context.Context) error { return retry.Sleep(ctx, 12*time.Second) }
 
 func (s slowService) Inspect(ctx context.Context, _ ...string) ([]backend.Status, error) {
 	return nil, s.connect(ctx)
@@ -89,7 +89,7 @@ func (s lockedTable) Try(ctx context.Context) (backend.Hold, error) {
 
 func (lockedTable) Wait(ctx context.Context) error {
 	defer retry.Sent(ctx, "db").Progressed()
-	return contend.Sleep(ctx, time.Second)
+	return retry.Sleep(ctx, time.Second)
 }
 
 func (lockedTable) Withdraw(context.Context) {}

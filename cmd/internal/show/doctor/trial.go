@@ -10,7 +10,6 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/internal/advice"
 	"github.com/dlock/dlock/internal/held"
 	"github.com/dlock/dlock/internal/locks/owner"
@@ -129,7 +128,7 @@ func timeRenewal(ctx context.Context, h backend.Hold) (backend.Lease, time.Durat
 	for try := 1; ; try++ {
 		begun := time.Now()
 		lease, err := h.Renew(ctx)
-		if !backend.Retryable(err) || try == renewTries || contend.Sleep(ctx, renewPause) != nil {
+		if !backend.Retryable(err) || try == renewTries || retry.Sleep(ctx, renewPause) != nil {
 			return lease, time.Since(begun), err
 		}
 	}

@@ -1,6 +1,0 @@
-package redlock
-
-// Schemes lists the URL schemes of this service.
-//
-// Deprecated: use Find of the package backend/services.
-var Schemes = []string{"redlock", "redlocks"}
