@@ -9,8 +9,6 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-
-	"github.com/dlock/dlock/internal/flaggroup"
 )
 
 // commonFlags chooses the flags that -h shows. A command without an entry shows all of its own.
@@ -47,7 +45,7 @@ func printShortHelp(out io.Writer, c *cobra.Command) {
 // briefFlags returns copies of the common flags of c, without their details and variables.
 func briefFlags(c *cobra.Command) (flags []*pflag.Flag) {
 	details := regexp.MustCompile(`([.;] | \().*`)
-	for _, group := range flaggroup.Of(c.Flag) {
+	for _, group := range FlagGroups(c.Flag) {
 		for _, f := range group.Flags {
 			if isCommon(c, f.Name) {
 				brief := *f

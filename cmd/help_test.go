@@ -32,7 +32,7 @@ func TestEveryFlagHasOneGroup(t *testing.T) {
 		help := helpOfCommand(t, c, "--help")
 		c.LocalFlags().VisitAll(func(f *pflag.Flag) {
 			if n := len(flagLine(f.Name).FindAllString(help, -1)); n != 1 && !f.Hidden {
-				t.Errorf("%s --help lists --%s %d times; name it once in internal/flaggroup", c.CommandPath(), f.Name, n)
+				t.Errorf("%s --help lists --%s %d times; name it once in flaggroup.go", c.CommandPath(), f.Name, n)
 			}
 		})
 	}

@@ -4,14 +4,14 @@ import (
 	"context"
 	"time"
 
+	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/internal/boottime"
-	"github.com/dlock/dlock/internal/leasecap"
 )
 
 // applyCap shortens the lease if the service has lowered its TTL, and then makes a renewal due at once. The pace and the
 // grace period follow, since they are derived from the lease.
 func (k *Keeper) applyCap(now boottime.Instant) {
-	k.leaseCap = leasecap.Of(k.renewer)
+	k.leaseCap = backend.LeaseCapOf(k.renewer)
 	if !k.leaseCap.Outdates(k.Lease()) {
 		return
 	}

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/internal/leasecap"
 )
 
 const longTTL, shortTTL, longGrace = 180 * time.Second, 3 * time.Second, 50 * time.Second
@@ -32,11 +31,11 @@ func (s *lowering) Renew(ctx context.Context) (backend.Lease, error) {
 	return backend.NewLease(l.Sent, l.TTL, l.TTL), err
 }
 
-func (s *lowering) LeaseCap() leasecap.Cap {
+func (s *lowering) LeaseCap() backend.LeaseCap {
 	if l := s.capped.Load(); l != nil {
-		return leasecap.Cap{Lease: *l}
+		return backend.LeaseCap{Lease: *l}
 	}
-	return leasecap.Cap{Lowered: s.lowered}
+	return backend.LeaseCap{Lowered: s.lowered}
 }
 
 // lower answers a request that was sent 100 ms ago.

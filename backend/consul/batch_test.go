@@ -10,7 +10,6 @@ import (
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/consultest"
 	"github.com/dlock/dlock/backend/consul"
-	"github.com/dlock/dlock/backend/internal/testhelp/batchtest"
 )
 
 func TestOneMoreThanABatch(t *testing.T) {
@@ -18,7 +17,7 @@ func TestOneMoreThanABatch(t *testing.T) {
 	server := consultest.Start(t)
 	c := server.Client()
 	storeRun := func(t *testing.T, name, id string) {
-		apply(t, c, &api.KVTxnOp{Verb: api.KVSet, Key: t.Name() + ".dlock/" + name + "/run/" + id, Value: batchtest.Run(name)})
+		apply(t, c, &api.KVTxnOp{Verb: api.KVSet, Key: t.Name() + ".dlock/" + name + "/run/" + id, Value: backendtest.StoredRun(name)})
 	}
 	dial := func(t *testing.T) *consul.Backend {
 		b := open(t, server.URL()+"/"+t.Name(), "")
@@ -27,24 +26,24 @@ func TestOneMoreThanABatch(t *testing.T) {
 	}
 
 	t.Run("free locks", func(t *testing.T) {
-		names := batchtest.Names(consul.MaxOps + 1)
+		names := backendtest.BatchNames(consul.MaxOps + 1)
 		for _, name := range names {
 			storeRun(t, name, "1")
 		}
-		batchtest.Check(t, dial(t), names)
+		backendtest.CheckBatches(t, dial(t), names)
 	})
 
 	t.Run("held locks", func(t *testing.T) {
-		b, names := dial(t), batchtest.Names(consul.MaxOps/2+1) // each needs two operations
+		b, names := dial(t), backendtest.BatchNames(consul.MaxOps/2+1) // each needs two operations
 		for _, name := range names {
 			storeRun(t, name, "1")
 			defer backendtest.MustRelease(t, backendtest.MustAcquire(t, b, backendtest.Request(name, backendtest.Exclusive)))
 		}
-		batchtest.Check(t, b, names)
+		backendtest.CheckBatches(t, b, names)
 	})
 
 	t.Run("runs to forget", func(t *testing.T) {
-		for _, id := range batchtest.Names(consul.MaxRemoved + 1) {
+		for _, id := range backendtest.BatchNames(consul.MaxRemoved + 1) {
 			storeRun(t, "j", id)
 		}
 		b := dial(t)

@@ -11,7 +11,7 @@ import (
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/consultest"
 	"github.com/dlock/dlock/backend/consul"
-	"github.com/dlock/dlock/backend/internal/testhelp/fullrun"
+	"github.com/dlock/dlock/internal/integration"
 )
 
 // open opens the service of a URL.
@@ -27,7 +27,7 @@ func open(t testing.TB, address, namespace string) *consul.Backend {
 
 func TestConformance(t *testing.T) {
 	t.Parallel()
-	for _, namespace := range fullrun.Variants([]string{"dlock", ""}) {
+	for _, namespace := range integration.Variants([]string{"dlock", ""}) {
 		t.Run("namespace="+namespace, func(t *testing.T) { runConformance(t, namespace, "") })
 	}
 }

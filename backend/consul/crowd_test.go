@@ -5,8 +5,8 @@ package consul_test
 import (
 	"testing"
 
+	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/consultest"
-	"github.com/dlock/dlock/backend/internal/testhelp/crowdtest"
 )
 
 func TestCrowdLeavesConnections(t *testing.T) {
@@ -15,5 +15,5 @@ func TestCrowdLeavesConnections(t *testing.T) {
 	b, other := open(t, server.URL(), ""), open(t, server.URL(), "")
 	defer b.Close()
 	defer other.Close()
-	crowdtest.Run(t, 80, b, other)
+	backendtest.RunCrowded(t, 80, b, other)
 }

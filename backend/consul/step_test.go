@@ -14,7 +14,6 @@ import (
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/consultest"
-	"github.com/dlock/dlock/internal/stepgrace"
 )
 
 // detachedLock is a lock of dlock acquire below the prefix x.
@@ -53,7 +52,7 @@ func (l detachedLock) renew(ttl time.Duration) (backend.Hold, backend.Lease) {
 
 func (l detachedLock) step(ttl, grace time.Duration) (backend.Hold, backend.Lease) {
 	l.Helper()
-	return l.renewWith(stepgrace.With(l.Context(), grace), ttl)
+	return l.renewWith(backend.WithStepGrace(l.Context(), grace), ttl)
 }
 
 // sessions returns the holder's session, and that of its group.

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/etcdtest"
 	"github.com/dlock/dlock/backend/etcd"
-	"github.com/dlock/dlock/backend/internal/testhelp/batchtest"
 )
 
 func TestOneMoreThanABatch(t *testing.T) {
@@ -16,15 +16,15 @@ func TestOneMoreThanABatch(t *testing.T) {
 	server := etcdtest.Start(t)
 	for prefix, size := range map[string]int{"batch": etcd.BatchSize, "page": etcd.PageSize} {
 		t.Run(prefix, func(t *testing.T) {
-			names := batchtest.Names(size + 1)
+			names := backendtest.BatchNames(size + 1)
 			for some := range slices.Chunk(names, 128) {
 				var puts []object
 				for _, name := range some {
-					puts = append(puts, object{"request_put": object{"key": []byte(prefix + ".dlock/" + name + "/1"), "value": batchtest.Run(name)}})
+					puts = append(puts, object{"request_put": object{"key": []byte(prefix + ".dlock/" + name + "/1"), "value": backendtest.StoredRun(name)}})
 				}
 				server.Post("kv/txn", object{"success": puts})
 			}
-			batchtest.Check(t, open(t, server.URL()+"/"+prefix), names)
+			backendtest.CheckBatches(t, open(t, server.URL()+"/"+prefix), names)
 		})
 	}
 }

@@ -10,13 +10,12 @@ import (
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/etcdtest"
 	"github.com/dlock/dlock/backend/backendtest/relay"
-	"github.com/dlock/dlock/backend/internal/testhelp/crowdtest"
 )
 
 func TestCrowd(t *testing.T) {
 	t.Parallel()
 	url := etcdtest.Start(t).URL()
-	crowdtest.Run(t, 60, open(t, url), open(t, url))
+	backendtest.RunCrowded(t, 60, open(t, url), open(t, url))
 }
 
 // The renewal has so much time that no timeout makes it move on.

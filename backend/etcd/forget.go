@@ -6,7 +6,6 @@ import (
 	"fmt"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/internal/damage"
 )
 
 // Forget deletes the last run and the period of a free lock.
@@ -17,7 +16,7 @@ func (b *Backend) Forget(ctx context.Context, name string) error {
 			_, _, err = decodePeriod(s.period, 0)
 		}
 		switch {
-		case err != nil && !errors.Is(err, damage.ErrPeriod):
+		case err != nil && !errors.Is(err, backend.ErrDamagedPeriod):
 			return err
 		case len(s.entries) > 0:
 			return fmt.Errorf("%w: the lock %s is in use", backend.ErrInvalid, name)

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/internal/damage"
 	"github.com/dlock/dlock/backend/internal/queued"
 	"github.com/dlock/dlock/backend/record"
 )
@@ -29,7 +28,7 @@ func decodePeriod(p *pair, now record.Time) (backend.PeriodRecord, storedPeriod,
 	if err := queued.Decode("the period", p.Value, &value, &value.Format); queued.IsNewer(err) {
 		return r, value, err
 	} else if err != nil || value.Text == "" {
-		return r, value, damage.Period("the key " + string(p.Key))
+		return r, value, backend.DamagedPeriod("the key " + string(p.Key))
 	}
 	r.Text, r.Version = []byte(value.Text), fmt.Sprintf("%d %s", p.Changed, p.Value)
 	return r, value, nil

@@ -3,7 +3,7 @@ package file
 import (
 	"fmt"
 
-	"github.com/dlock/dlock/internal/advice"
+	"github.com/dlock/dlock/backend"
 )
 
 // risk is a reason why the locks in a directory may not exclude all jobs. The zero value means that none is known.
@@ -13,7 +13,7 @@ type risk struct{ what, remedy string }
 func mountRisk(dir, kind string) risk {
 	return risk{
 		what:   fmt.Sprintf("%s is on %s, where two jobs may get the same lock", dir, kind),
-		remedy: "use a local disk, a named volume or a lock server" + advice.MovesLocks,
+		remedy: "use a local disk, a named volume or a lock server" + backend.MovesLocks,
 	}
 }
 

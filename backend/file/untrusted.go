@@ -9,7 +9,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/internal/advice"
 	"github.com/dlock/dlock/internal/passwd"
 )
 
@@ -42,7 +41,7 @@ func (d *dir) checkOwner(path string, uid uint32) error {
 // foreignFile returns the error for a file of another user in a sticky directory.
 func foreignFile(path string, uid uint32) error {
 	return &backend.ServiceError{Kind: backend.ErrDenied, Final: true, Msg: fmt.Sprintf(
-		"lock file: %s belongs to user id %d; to share locks between users, use a group-writable directory without the sticky bit (mode 2770)"+advice.MovesLocks, path, uid)}
+		"lock file: %s belongs to user id %d; to share locks between users, use a group-writable directory without the sticky bit (mode 2770)"+backend.MovesLocks, path, uid)}
 }
 
 // explain returns an error that says why the file name cannot be opened.

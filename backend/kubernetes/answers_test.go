@@ -12,7 +12,6 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/backendtest"
-	"github.com/dlock/dlock/backend/internal/testhelp/impatient"
 )
 
 // imitate starts a server, and writes a kubeconfig for it. It returns the locks there, and the URL of the server.
@@ -33,7 +32,7 @@ func TestWriteMustBeProven(t *testing.T) {
 			}
 			fmt.Fprint(w, `{"metadata": {"name": "j", "uid": "1", "resourceVersion": "1"}}`)
 		})
-		if _, err := b.Acquire(t.Context(), impatient.NoWait(exclusive("j"))); !strings.Contains(fmt.Sprint(err), want) {
+		if _, err := b.Acquire(t.Context(), backendtest.Impatient(exclusive("j"))); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("status %d: %v, want %q", status, err, want)
 		}
 	}

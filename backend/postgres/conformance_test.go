@@ -9,7 +9,7 @@ import (
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/postgrestest"
-	"github.com/dlock/dlock/backend/internal/testhelp/fullrun"
+	"github.com/dlock/dlock/internal/integration"
 )
 
 // open opens the service of a URL.
@@ -45,7 +45,7 @@ func TestConformance(t *testing.T) {
 		server := postgrestest.Start(t)
 		conformance(t, server, server.URL)
 	})
-	if fullrun.Active() {
+	if integration.Full() {
 		t.Run("PgBouncer", func(t *testing.T) {
 			server := postgrestest.Start(t)
 			conformance(t, server, server.Bouncer(t).URL)

@@ -17,7 +17,6 @@ import (
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/daemon"
 	"github.com/dlock/dlock/backend/backendtest/postgrestest"
-	"github.com/dlock/dlock/backend/internal/testhelp/impatient"
 	"github.com/dlock/dlock/backend/internal/testhelp/replicatest"
 	"github.com/dlock/dlock/internal/boottime"
 )
@@ -159,7 +158,7 @@ func TestNoTakeoverOverAnOldConnection(t *testing.T) {
 	req.TTL = 2 * time.Second
 	backendtest.MustAcquire(t, other, req)
 	backendtest.Eventually(t, "the lease ends", func() bool { return len(backendtest.InspectOne(t, other, "j").Holders) == 0 })
-	if _, err := b.Acquire(t.Context(), impatient.NoWait(exclusive("j"))); !errors.Is(err, backend.ErrUnavailable) {
+	if _, err := b.Acquire(t.Context(), backendtest.Impatient(exclusive("j"))); !errors.Is(err, backend.ErrUnavailable) {
 		t.Errorf("over the old connection: %v", err)
 	}
 	e.Route(server.Addr())

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/internal/testhelp/fullrun"
 	"github.com/dlock/dlock/backend/queue"
+	"github.com/dlock/dlock/internal/integration"
 )
 
 // explorations lists the kinds of entries to try, in each order, and the length of the queue. The kinds are
@@ -171,7 +171,7 @@ func (w world) check() error {
 // TestExploreAll tries everything that a few entries can do, in each order. Holders must always be compatible,
 // and no waiter may miss its turn.
 func TestExploreAll(t *testing.T) {
-	for _, e := range fullrun.Variants(explorations) {
+	for _, e := range integration.Variants(explorations) {
 		worlds := 0
 		for script := range scripts(strings.Fields(e.kinds), e.length) {
 			worlds += explore(t, script)

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/internal/testhelp/fullrun"
+	"github.com/dlock/dlock/internal/integration"
 )
 
 // These tests visit every state that three clients can reach, each with its own mode and short leases.
@@ -154,7 +154,7 @@ func (s *small) plain() string {
 }
 
 func TestEveryOrderOfSteps(t *testing.T) {
-	for _, modes := range fullrun.Variants([][]backend.Mode{
+	for _, modes := range integration.Variants([][]backend.Mode{
 		{exclusive, exclusive, shared},
 		{exclusive, exclusive, exclusive},
 		{exclusive, shared, shared},
@@ -262,7 +262,7 @@ func (s *pushed) servesEveryone(t *testing.T, modes []backend.Mode) {
 }
 
 func TestEveryOrderOfPushedSteps(t *testing.T) {
-	for _, modes := range fullrun.Variants([][]backend.Mode{
+	for _, modes := range integration.Variants([][]backend.Mode{
 		{exclusive, exclusive, exclusive},
 		{exclusive, shared, shared},
 		{slots(2), slots(2), exclusive},

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/internal/damage"
 )
 
 // periodPrefix begins the name of the document with the period of a lock. No lock name has a control character.
@@ -56,7 +55,7 @@ func (d Document) period() backend.PeriodRecord {
 // So the last fencing token stays if the clock has not passed it yet.
 func (e *Engine) Forget(ctx context.Context, name string) error {
 	period, err := e.LoadPeriod(ctx, name) // first, so that the period of a later holder stays
-	damaged := errors.Is(err, damage.ErrPeriod)
+	damaged := errors.Is(err, backend.ErrDamagedPeriod)
 	if err != nil && !damaged {
 		return err
 	}

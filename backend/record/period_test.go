@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/internal/damage"
 )
 
 // documents is a Store for one client that never waits.
@@ -24,7 +23,7 @@ func (d documents) Swap(_ context.Context, name string, _ Document, c Change) (D
 func TestForgetRemovesThePeriod(t *testing.T) {
 	for name, period := range map[string]Document{
 		"intact":  {Text: []byte("{}"), Version: "1"},
-		"damaged": {Err: damage.Period("key"), Version: "1"},
+		"damaged": {Err: backend.DamagedPeriod("key"), Version: "1"},
 	} {
 		store := documents{byName: map[string]Document{PeriodName("j"): period}}
 		e := NewEngine(store, func() backend.Limits { return backend.Limits{} })

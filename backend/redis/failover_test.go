@@ -14,8 +14,6 @@ import (
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/redistest"
 	"github.com/dlock/dlock/backend/backendtest/relay"
-	"github.com/dlock/dlock/backend/internal/testhelp/impatient"
-	"github.com/dlock/dlock/backend/internal/testhelp/rediscluster"
 )
 
 // TestPlannedFailover takes locks all through a SENTINEL FAILOVER on a sentinel that the URL does not name. The old master
@@ -91,7 +89,7 @@ func TestWaiterFollowsThePrimary(t *testing.T) {
 	backendtest.Eventually(t, "the replica has the queue", func() bool { return client.LLen(t.Context(), "dlock:{job}:q").Val() == 1 })
 	redistest.Do(t, client, "replicaof", "no", "one")
 	redistest.Do(t, old.Client(), "replicaof", "127.0.0.1", next.Port)
-	if _, err := b.Acquire(t.Context(), impatient.NoWait(leaseOf("job", backendtest.Exclusive, time.Hour))); !errors.Is(err, backend.ErrUnavailable) {
+	if _, err := b.Acquire(t.Context(), backendtest.Impatient(leaseOf("job", backendtest.Exclusive, time.Hour))); !errors.Is(err, backend.ErrUnavailable) {
 		t.Errorf("a replica must not call the lock busy: %v", err)
 	}
 	endpoint.Route(next.Addr())
@@ -106,8 +104,8 @@ func TestWaiterFollowsThePrimary(t *testing.T) {
 func TestVersionsAnnouncedAddress(t *testing.T) {
 	t.Parallel()
 	s := redistest.TLS(t, "--cluster-enabled", "yes", "--tls-cluster", "yes", "--bind", "127.0.0.1", "127.0.0.2", "--cluster-announce-ip", "127.0.0.2")
-	rediscluster.Join(t, s.Client(), 0, 1, s.Port)
-	rediscluster.Await(t, s.Client(), 1)
+	redistest.JoinCluster(t, s.Client(), 0, 1, s.Port)
+	redistest.AwaitCluster(t, s.Client(), 1)
 	rest := ":" + strconv.Itoa(s.Port) + certificates(s)
 	b := fromURL(t, "rediss+cluster://localhost"+rest)
 	works(t, b)

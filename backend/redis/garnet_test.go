@@ -11,8 +11,6 @@ import (
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/redistest"
 	"github.com/dlock/dlock/backend/backendtest/relay"
-	"github.com/dlock/dlock/backend/internal/testhelp/rediscluster"
-	"github.com/dlock/dlock/backend/internal/testhelp/redisflavor"
 )
 
 func TestGarnetIsRefused(t *testing.T) {
@@ -20,21 +18,21 @@ func TestGarnetIsRefused(t *testing.T) {
 	for name, start := range map[string]func(*testing.T) (url string, data *redistest.Server){
 		"one server": func(t *testing.T) (string, *redistest.Server) {
 			s := redistest.Start(t)
-			return "redis://" + redisflavor.AsGarnet(t, s), s
+			return "redis://" + redistest.AsGarnet(t, s), s
 		},
 		"sentinels": func(t *testing.T) (string, *redistest.Server) {
 			s := redistest.Sentinels(t)
 			var sentinels []string
 			for _, addr := range s.SentinelAddrs() {
-				sentinels = append(sentinels, relay.Rewrite(t, addr, relay.Replies, portOf(s.Master.Addr()), portOf(redisflavor.AsGarnet(t, s.Master))))
+				sentinels = append(sentinels, relay.Rewrite(t, addr, relay.Replies, portOf(s.Master.Addr()), portOf(redistest.AsGarnet(t, s.Master))))
 			}
 			return "redis+sentinel://" + strings.Join(sentinels, ",") + "/" + s.Name, s.Master
 		},
 		"cluster": func(t *testing.T) (string, *redistest.Server) {
 			s := redistest.Start(t, "--cluster-enabled", "yes")
-			rediscluster.Join(t, s.Client(), 0, 1, s.Port)
-			rediscluster.Await(t, s.Client(), 1)
-			return "redis+cluster://" + redisflavor.AsGarnet(t, s), s
+			redistest.JoinCluster(t, s.Client(), 0, 1, s.Port)
+			redistest.AwaitCluster(t, s.Client(), 1)
+			return "redis+cluster://" + redistest.AsGarnet(t, s), s
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

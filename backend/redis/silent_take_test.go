@@ -10,13 +10,12 @@ import (
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/redistest"
-	"github.com/dlock/dlock/backend/internal/testhelp/silencetest"
 )
 
 func TestSilentTakeLeavesNoLock(t *testing.T) {
 	t.Parallel()
 	server := redistest.Start(t)
-	silencetest.Run(t, server.Addr(), func(addr string) backend.Backend { return at(t, addr) })
+	backendtest.RunSilentTake(t, server.Addr(), func(addr string) backend.Backend { return at(t, addr) })
 }
 
 func TestReleaseByAnotherProcessBlocksTheToken(t *testing.T) {

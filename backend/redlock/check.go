@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/internal/advice"
 	"github.com/dlock/dlock/internal/retry"
 )
 
@@ -23,7 +22,7 @@ func (b *Backend) Check(ctx context.Context, _ time.Duration) []backend.Check {
 		for i := range found {
 			if hint := &found[i].Hint; strings.Contains(*hint, "redis+") || strings.Contains(*hint, "?replicas") {
 				// Redlock has no such URLs.
-				*hint = "use independent servers that have no replicas and aren't part of a cluster" + advice.MovesLocks
+				*hint = "use independent servers that have no replicas and aren't part of a cluster" + backend.MovesLocks
 			}
 		}
 		return found, nil

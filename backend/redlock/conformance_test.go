@@ -8,7 +8,7 @@ import (
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/redistest"
-	"github.com/dlock/dlock/backend/internal/testhelp/fullrun"
+	"github.com/dlock/dlock/internal/integration"
 )
 
 // servers are independent servers that form one lock service.
@@ -49,7 +49,7 @@ func open(t testing.TB, addrs []string, path, namespace string) *Backend {
 
 func TestConformance(t *testing.T) {
 	t.Parallel()
-	for _, tt := range fullrun.Variants([]struct {
+	for _, tt := range integration.Variants([]struct {
 		name, namespace string
 		servers         int
 	}{

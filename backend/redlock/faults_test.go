@@ -18,7 +18,6 @@ import (
 	"github.com/dlock/dlock/backend/backendtest/daemon"
 	"github.com/dlock/dlock/backend/backendtest/redistest"
 	"github.com/dlock/dlock/backend/backendtest/relay"
-	"github.com/dlock/dlock/backend/internal/testhelp/impatient"
 	"github.com/dlock/dlock/internal/boottime"
 )
 
@@ -150,7 +149,7 @@ func TestThreeDeadOfFive(t *testing.T) {
 	s := start(t, 2)
 	b := use(t, append(s.addrs(), daemon.ClosedAddr(t), daemon.ClosedAddr(t), daemon.ClosedAddr(t)))
 	backendtest.Eventually(t, "an error that counts the dead servers", func() bool { // a busy machine adds some
-		_, err := b.Acquire(t.Context(), impatient.NoWait(requestFor(time.Minute)))
+		_, err := b.Acquire(t.Context(), backendtest.Impatient(requestFor(time.Minute)))
 		if !errors.Is(err, backend.ErrUnavailable) {
 			t.Errorf("acquire: %v", err)
 		}
@@ -184,7 +183,7 @@ func TestBusyLockWithFarServers(t *testing.T) {
 			for _, r := range relays[tt.down+tt.near:] {
 				r.Distance(2 * lateLimit)
 			}
-			_, err := use(t, addrs).Acquire(t.Context(), impatient.NoWait(requestFor(time.Minute)))
+			_, err := use(t, addrs).Acquire(t.Context(), backendtest.Impatient(requestFor(time.Minute)))
 			if _, busy := errors.AsType[*backend.BusyError](err); !busy {
 				t.Errorf("got %v, want busy", err)
 			}
@@ -212,7 +211,7 @@ func TestSlowServers(t *testing.T) {
 	} {
 		delay(tt.delay)
 		before := boottime.Now()
-		h, err := b.Acquire(t.Context(), impatient.NoWait(requestFor(tt.ttl)))
+		h, err := b.Acquire(t.Context(), backendtest.Impatient(requestFor(tt.ttl)))
 		if tt.works != (err == nil) || err != nil && !errors.Is(err, backend.ErrUnavailable) {
 			t.Errorf("a delay of %v and a lease of %v: %v", tt.delay, tt.ttl, err)
 		}
@@ -242,7 +241,7 @@ func TestStoppedProcess(t *testing.T) {
 		stopped += 25 * time.Second
 		return boottime.Now().Add(stopped)
 	}
-	_, err := b.Acquire(t.Context(), impatient.NoWait(requestFor(30*time.Second)))
+	_, err := b.Acquire(t.Context(), backendtest.Impatient(requestFor(30*time.Second)))
 	if !errors.Is(err, backend.ErrUnavailable) || !strings.Contains(err.Error(), "longer --ttl") {
 		t.Errorf("acquire: %v", err)
 	}

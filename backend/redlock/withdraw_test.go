@@ -13,7 +13,6 @@ import (
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/relay"
-	"github.com/dlock/dlock/backend/internal/testhelp/impatient"
 )
 
 func TestWithdrawalOutlastsAnOutage(t *testing.T) {
@@ -51,7 +50,7 @@ func TestTakeIsNotSentAfterGivingUp(t *testing.T) {
 		})
 	}
 	b := use(t, addrs)
-	if _, err := b.Acquire(t.Context(), impatient.NoWait(requestFor(time.Hour))); !errors.Is(err, backend.ErrNoAnswer) {
+	if _, err := b.Acquire(t.Context(), backendtest.Impatient(requestFor(time.Hour))); !errors.Is(err, backend.ErrNoAnswer) {
 		t.Errorf("acquire: %v", err)
 	}
 	for i, r := range relays {

@@ -10,13 +10,13 @@ import (
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/redistest"
 	"github.com/dlock/dlock/backend/backendtest/tairtest"
-	"github.com/dlock/dlock/backend/internal/testhelp/fullrun"
 	"github.com/dlock/dlock/backend/redis"
+	"github.com/dlock/dlock/internal/integration"
 )
 
 func TestConformance(t *testing.T) {
 	t.Parallel()
-	for _, namespace := range fullrun.Variants([]string{"dlock", ""}) {
+	for _, namespace := range integration.Variants([]string{"dlock", ""}) {
 		t.Run("namespace="+namespace, func(t *testing.T) {
 			server, db := tairtest.Start(t, "--databases", "100"), 0
 			backendtest.Run(t, namespace, func(t *testing.T) backendtest.Service {

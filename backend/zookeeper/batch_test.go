@@ -12,7 +12,6 @@ import (
 
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/zktest"
-	"github.com/dlock/dlock/backend/internal/testhelp/batchtest"
 	"github.com/dlock/dlock/backend/zookeeper"
 )
 
@@ -22,11 +21,11 @@ func TestOneMoreThanABatch(t *testing.T) {
 	c, everyone := server.Client(), zk.WorldACL(zk.PermAll)
 	create(t, c, "/x", "", zk.FlagPersistent, everyone)
 	create(t, c, "/x/_runs%", "", zk.FlagPersistent, everyone)
-	names := batchtest.Names(zookeeper.Pipelined + 1)
+	names := backendtest.BatchNames(zookeeper.Pipelined + 1)
 	for _, name := range names {
-		create(t, c, "/x/_runs%/"+name, string(batchtest.Run(name)), zk.FlagPersistent, everyone)
+		create(t, c, "/x/_runs%/"+name, string(backendtest.StoredRun(name)), zk.FlagPersistent, everyone)
 	}
-	batchtest.Check(t, openWarning(t, server.URL()+"/x", nil), names)
+	backendtest.CheckBatches(t, openWarning(t, server.URL()+"/x", nil), names)
 }
 
 // With this name, the requests that delete the runs are twice as large as the client library's buffer.

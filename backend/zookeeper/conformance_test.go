@@ -11,8 +11,8 @@ import (
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/zktest"
-	"github.com/dlock/dlock/backend/internal/testhelp/fullrun"
 	"github.com/dlock/dlock/backend/zookeeper"
+	"github.com/dlock/dlock/internal/integration"
 )
 
 // open opens the service of a URL.
@@ -35,7 +35,7 @@ func TestConformance(t *testing.T) {
 	t.Parallel()
 	server := zktest.Start(t)
 	client, n := server.Client(), 0
-	for _, tt := range fullrun.Variants([]struct{ name, namespace, query string }{
+	for _, tt := range integration.Variants([]struct{ name, namespace, query string }{
 		{"with a namespace", "dlock", ""},
 		{"with plain names", "", ""},
 		{"with Curator's read-write locks", "", "?recipe=rwlock"},

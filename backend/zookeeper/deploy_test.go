@@ -14,7 +14,6 @@ import (
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/zktest"
-	"github.com/dlock/dlock/backend/internal/testhelp/impatient"
 )
 
 func TestVersionsTLS(t *testing.T) {
@@ -35,7 +34,7 @@ func TestVersionsTLS(t *testing.T) {
 		"for another name":          s.URL("/x") + "&server-name=other",
 		"without TLS":               fmt.Sprintf("zk://localhost:%d/x", s.SecurePort),
 	} {
-		_, err := dial(t, address).Acquire(t.Context(), impatient.NoWait(exclusive(30*time.Second)))
+		_, err := dial(t, address).Acquire(t.Context(), backendtest.Impatient(exclusive(30*time.Second)))
 		if !errors.Is(err, backend.ErrUnavailable) {
 			t.Errorf("%s: %v, want %v", what, err, backend.ErrUnavailable)
 		}

@@ -12,8 +12,8 @@ import (
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/zktest"
-	"github.com/dlock/dlock/backend/internal/testhelp/fullrun"
 	"github.com/dlock/dlock/internal/boottime"
+	"github.com/dlock/dlock/internal/integration"
 	"github.com/dlock/dlock/renew"
 )
 
@@ -47,7 +47,7 @@ func awaitRenewals(t *testing.T, k *renew.Keeper, n int) (lost error) {
 func TestFollowerCutOffFromItsLeader(t *testing.T) {
 	t.Parallel()
 	ensembles, rounds := 1, 2
-	if fullrun.Active() {
+	if integration.Full() {
 		ensembles, rounds = 2, 50 // a round mostly waits, so two ensembles halve the time
 	}
 	var all sync.WaitGroup // subtests with t.Parallel would start only after all other tests

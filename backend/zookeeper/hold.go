@@ -13,7 +13,6 @@ import (
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/backend/record"
-	"github.com/dlock/dlock/internal/leasecap"
 )
 
 // hold is a lock that lasts as long as its session.
@@ -45,7 +44,7 @@ type renewal struct {
 var (
 	_ backend.LossReporter = (*hold)(nil)
 	_ backend.Detacher     = (*hold)(nil)
-	_ leasecap.Source      = (*hold)(nil)
+	_ backend.LeaseCapper  = (*hold)(nil)
 )
 
 // Grant returns the token, the fencing token, the first lease and the last run.
@@ -55,8 +54,8 @@ func (h *hold) Grant() backend.Grant {
 	return g
 }
 
-// LeaseCap implements leasecap.Source.
-func (h *hold) LeaseCap() leasecap.Cap { return h.s.leaseCap() }
+// LeaseCap implements backend.LeaseCapper.
+func (h *hold) LeaseCap() backend.LeaseCap { return h.s.leaseCap() }
 
 // Lost returns the channel that reports the loss of the lock.
 func (h *hold) Lost() <-chan error { return h.lost }

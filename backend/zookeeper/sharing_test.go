@@ -14,7 +14,6 @@ import (
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/relay"
 	"github.com/dlock/dlock/backend/backendtest/zktest"
-	"github.com/dlock/dlock/backend/internal/testhelp/crowdtest"
 )
 
 func TestSharedSessions(t *testing.T) {
@@ -24,7 +23,7 @@ func TestSharedSessions(t *testing.T) {
 	request := func(i int) backend.Request { return backendtest.Request(fmt.Sprint(i), backendtest.Exclusive) }
 
 	t.Run("a crowd leaves connections", func(t *testing.T) {
-		crowdtest.Run(t, 50, dial(t, server.Addr()), dial(t, server.Addr()))
+		backendtest.RunCrowded(t, 50, dial(t, server.Addr()), dial(t, server.Addr()))
 	})
 
 	t.Run("a failed release frees only its own lock", func(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/relay"
 	"github.com/dlock/dlock/backend/backendtest/zktest"
-	"github.com/dlock/dlock/backend/internal/testhelp/fullrun"
+	"github.com/dlock/dlock/internal/integration"
 )
 
 // longTTL makes the client library stay with a silent server for 40 s.
@@ -88,7 +88,7 @@ func TestWaiterLeavesASilentConnection(t *testing.T) {
 	began := time.Now()
 	backendtest.MustRelease(t, holder)
 	h := w.Hold(t)
-	if took := time.Since(began); fullrun.Active() && took > longTTL/2 {
+	if took := time.Since(began); integration.Full() && took > longTTL/2 {
 		t.Errorf("the waiter stayed on its connection for %v", took)
 	}
 	backendtest.MustRelease(t, h)

@@ -6,12 +6,12 @@ import (
 	"testing"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/zktest"
-	"github.com/dlock/dlock/backend/internal/testhelp/silencetest"
 )
 
 func TestSilentTakeLeavesNoLock(t *testing.T) {
 	t.Parallel()
 	server := zktest.Start(t)
-	silencetest.Run(t, server.Addr(), func(addr string) backend.Backend { return dial(t, "zk://"+addr+"/x") })
+	backendtest.RunSilentTake(t, server.Addr(), func(addr string) backend.Backend { return dial(t, "zk://"+addr+"/x") })
 }

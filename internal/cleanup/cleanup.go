@@ -35,7 +35,7 @@ type task struct {
 	ended  time.Time // set before done is closed
 }
 
-// Scope says on whose behalf a cleanup runs. It travels in a context, because the backend contract is frozen. In the zero
+// Scope says on whose behalf a cleanup runs. It travels in a context, so that services need not pass it on. In the zero
 // Scope, a cleanup ends when its caller stops waiting, since a direct user of a backend may use the same token again.
 type Scope struct {
 	Group   *Group

@@ -8,7 +8,6 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/internal/debuglog"
-	"github.com/dlock/dlock/internal/leasecap"
 	"github.com/dlock/dlock/internal/retry"
 	"github.com/dlock/dlock/renew"
 )
@@ -29,8 +28,8 @@ func withDebugLog(r renew.Renewer, name string, lease backend.Lease) renew.Renew
 	return logged
 }
 
-// LeaseCap implements leasecap.Source, which the wrapper would otherwise hide.
-func (r *loggedRenewer) LeaseCap() leasecap.Cap { return leasecap.Of(r.Renewer) }
+// LeaseCap implements backend.LeaseCapper, which the wrapper would otherwise hide.
+func (r *loggedRenewer) LeaseCap() backend.LeaseCap { return backend.LeaseCapOf(r.Renewer) }
 
 func (r *loggedRenewer) timeLeft() slog.Attr { return leaseLeft(r.LeaseCap().Apply(*r.lease.Load())) }
 

@@ -8,13 +8,11 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/internal/backoff"
 	"github.com/dlock/dlock/internal/batch"
 	"github.com/dlock/dlock/internal/held"
 	"github.com/dlock/dlock/internal/locks/acquire"
 	"github.com/dlock/dlock/internal/locks/owner"
 	"github.com/dlock/dlock/internal/locks/schedule"
-	"github.com/dlock/dlock/internal/precheck"
 	"github.com/dlock/dlock/internal/retry"
 )
 
@@ -41,7 +39,7 @@ func (a *Acquisition) awaitMember(ctx context.Context, slot Lock) (Lock, error) 
 	const shortest, worthAQueue, worthALine = 5 * time.Millisecond, 20 * time.Millisecond, 500 * time.Millisecond
 	var (
 		req      = a.plan.Requests[0]
-		pauses   = backoff.New(shortest, memberPoll)
+		pauses   = retry.NewBackoff(shortest, memberPoll)
 		reserved reservation
 		queues   memberQueues
 		told     bool
@@ -157,7 +155,7 @@ func (a *Acquisition) acquireMember(ctx context.Context, req backend.Request, pr
 func (a *Acquisition) statesOf(ctx context.Context, names []string) map[string]backend.Status {
 	ctx, cancel := retry.WithTimeout(ctx, retry.LongTimeout)
 	defer cancel()
-	list, _ := a.service.inspect(precheck.With(ctx), names...)
+	list, _ := a.service.inspect(backend.WithPrecheck(ctx), names...)
 	states := map[string]backend.Status{}
 	for _, st := range list {
 		states[st.Name] = st

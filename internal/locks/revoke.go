@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/internal/backoff"
 	"github.com/dlock/dlock/internal/locks/acquire"
 	"github.com/dlock/dlock/internal/locks/owner"
 	"github.com/dlock/dlock/internal/locks/schedule"
@@ -65,7 +64,7 @@ func asRevoker(ctx context.Context) context.Context {
 // AwaitRelease waits until the token no longer holds the lock. A waiter may then have it. After limit, the error is a
 // *backend.BusyError with that holder.
 func (s *Service) AwaitRelease(ctx context.Context, name, token string, limit time.Duration) error {
-	pauses := backoff.New(20*time.Millisecond, 500*time.Millisecond)
+	pauses := retry.NewBackoff(20*time.Millisecond, 500*time.Millisecond)
 	end := time.Now().Add(limit)
 	for {
 		brief, cancel := retry.WithTimeout(ctx, min(retry.LongTimeout, max(time.Until(end), time.Second)))

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/internal/backoff"
 	"github.com/dlock/dlock/internal/debuglog"
 )
 
@@ -76,7 +75,7 @@ func mayHaveChanged(err error) error {
 }
 
 // Pauses returns the pauses between the attempts while a service doesn't work.
-func Pauses() *backoff.Pauses { return backoff.New(firstPause, lastPause) }
+func Pauses() *Backoff { return NewBackoff(firstPause, lastPause) }
 
 // Sleep waits for d, or returns the cause for which ctx has ended.
 func Sleep(ctx context.Context, d time.Duration) error {

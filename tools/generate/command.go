@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/dlock/dlock/internal/flaggroup"
+	"github.com/dlock/dlock/cmd"
 )
 
 // synopsis returns the part of a command's reference page that comes before the examples.
@@ -109,8 +109,8 @@ func ownFlags(c *cobra.Command) string {
 func flagTable(flags *pflag.FlagSet) string {
 	var table strings.Builder
 	table.WriteString("| flag | meaning |\n| --- | --- |\n")
-	for _, group := range flaggroup.Of(flags.Lookup) {
-		if group.Title != flaggroup.Main {
+	for _, group := range cmd.FlagGroups(flags.Lookup) {
+		if group.Title != cmd.MainFlagGroup {
 			fmt.Fprintf(&table, "| **%s** | |\n", group.Title)
 		}
 		for _, f := range group.Flags {

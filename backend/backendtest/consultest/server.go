@@ -17,7 +17,6 @@ import (
 
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/daemon"
-	"github.com/dlock/dlock/backend/backendtest/internal/datadir"
 )
 
 // Server is one Consul server on loopback ports.
@@ -68,7 +67,7 @@ func Start(t testing.TB, settings ...string) *Server {
 // prepare writes the configuration of a server that is one of so many.
 func prepare(t testing.TB, servers int, settings []string) *Server {
 	t.Helper()
-	s := &Server{t: t, Port: daemon.FreePort(t, 1, 2, 3), Dir: datadir.InMemory(t)}
+	s := &Server{t: t, Port: daemon.FreePort(t, 1, 2, 3), Dir: daemon.DirInMemory(t)}
 	text := defaults + fmt.Sprintf(`
 node_name = "node%d"
 data_dir = %q

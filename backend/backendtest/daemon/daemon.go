@@ -19,8 +19,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dlock/dlock/backend/backendtest/internal/child"
-	"github.com/dlock/dlock/backend/backendtest/internal/datadir"
 	"github.com/dlock/dlock/internal/integration"
 	"github.com/dlock/dlock/internal/integration/programs"
 )
@@ -43,7 +41,7 @@ func Start(t testing.TB, log, program string, args ...string) *Daemon {
 	defer out.Close()
 	cmd := exec.Command(program, args...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = filepath.Dir(log), out, out
-	if err := child.Start(cmd); err != nil {
+	if err := StartChild(cmd); err != nil {
 		t.Fatalf("start %s: %v", program, err)
 	}
 	d := &Daemon{cmd.Process, log, make(chan struct{})}
@@ -100,7 +98,7 @@ func Find(t testing.TB, program, install string) string {
 // sockets need it.
 func Dir(t testing.TB) string {
 	t.Helper()
-	return datadir.Below(t, os.TempDir())
+	return dirBelow(t, os.TempDir())
 }
 
 // Certificate writes a new certificate for localhost, which is its own authority, and its key.

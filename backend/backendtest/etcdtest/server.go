@@ -19,7 +19,6 @@ import (
 
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/daemon"
-	"github.com/dlock/dlock/backend/backendtest/internal/cleanenv"
 )
 
 const install = "make test BACKEND=etcd"
@@ -116,7 +115,7 @@ func (s *Server) clientURL() string {
 }
 
 func (s *Server) launch() {
-	program, args := cleanenv.Command("ETCD_", daemon.Find(s.t, "etcd", install), s.args...)
+	program, args := daemon.WithoutVariables("ETCD_", daemon.Find(s.t, "etcd", install), s.args...)
 	s.Daemon = daemon.Start(s.t, filepath.Join(s.dir, "log"), program, args...)
 }
 

@@ -18,9 +18,8 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/daemon"
-	"github.com/dlock/dlock/backend/backendtest/internal/cleanenv"
-	"github.com/dlock/dlock/backend/backendtest/internal/startup"
 	"github.com/dlock/dlock/internal/integration/goserver"
 )
 
@@ -48,7 +47,7 @@ func Start(t testing.TB) *Server {
 	t.Helper()
 	s := &Server{t: t, port: daemon.FreePort(t, 1, 2), dir: daemon.Dir(t)}
 	etcd := "http://" + s.addr(1)
-	program, args := cleanenv.Command("ETCD_", daemon.Find(t, "etcd", "make test BACKEND=etcd"), "--data-dir="+s.file("etcd"), "--unsafe-no-fsync",
+	program, args := daemon.WithoutVariables("ETCD_", daemon.Find(t, "etcd", "make test BACKEND=etcd"), "--data-dir="+s.file("etcd"), "--unsafe-no-fsync",
 		"--listen-client-urls="+etcd, "--advertise-client-urls="+etcd, "--listen-peer-urls=http://"+s.addr(2),
 		"--initial-advertise-peer-urls=http://"+s.addr(2), "--initial-cluster=default=http://"+s.addr(2))
 	daemon.Start(t, s.file("etcd.log"), program, args...)
@@ -78,7 +77,7 @@ func (s *Server) Tokens(admin string) {
 func (s *Server) launch() {
 	s.t.Helper()
 	s.Daemon = daemon.Start(s.t, s.file("log"), Program(s.t), s.args...)
-	startup.Await(s.t, "kube-apiserver", s.Daemon, func() bool {
+	backendtest.AwaitServer(s.t, "kube-apiserver", s.Daemon, func() bool {
 		status, _ := s.do(http.MethodGet, "/readyz", nil)
 		return status == http.StatusOK
 	})

@@ -23,7 +23,6 @@ import (
 
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/daemon"
-	"github.com/dlock/dlock/backend/backendtest/internal/datadir"
 )
 
 // User has all rights. Password is its password.
@@ -64,7 +63,7 @@ func StartWithClock(t testing.TB, args ...string) (*Server, *daemon.Clock) {
 func start(t testing.TB, clock *daemon.Clock, args []string) *Server {
 	t.Helper()
 	for range 10 {
-		s := &Server{t: t, Port: daemon.FreePort(t), Dir: datadir.InMemory(t), args: args, clock: clock}
+		s := &Server{t: t, Port: daemon.FreePort(t), Dir: daemon.DirInMemory(t), args: args, clock: clock}
 		s.install()
 		err := s.launch()
 		if err == nil {

@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/daemon"
-	"github.com/dlock/dlock/backend/backendtest/internal/startup"
 )
 
 // Bouncer is a PgBouncer in transaction mode.
@@ -71,7 +71,7 @@ func (b *Bouncer) launch() {
 	b.t.Helper()
 	name, args := asServer(b.t, daemon.Find(b.t, "pgbouncer", "make test-all BACKEND=postgres"), b.file("settings"))
 	b.Daemon = daemon.Start(b.t, b.file("log"), name, args...)
-	startup.Await(b.t, "PgBouncer", b.Daemon, func() bool {
+	backendtest.AwaitServer(b.t, "PgBouncer", b.Daemon, func() bool {
 		conn, err := net.Dial("tcp", b.Addr())
 		if err == nil {
 			conn.Close()

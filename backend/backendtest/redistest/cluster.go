@@ -10,7 +10,6 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/dlock/dlock/backend/backendtest"
-	"github.com/dlock/dlock/backend/internal/testhelp/rediscluster"
 )
 
 // ClusterServers are three masters that share all slots.
@@ -25,12 +24,12 @@ func Cluster(t testing.TB, args ...string) *ClusterServers {
 	}
 	for i, node := range c.Nodes {
 		client := node.newClient(0)
-		rediscluster.Join(t, client, i, len(c.Nodes), c.Nodes[0].Port)
+		JoinCluster(t, client, i, len(c.Nodes), c.Nodes[0].Port)
 		client.Close()
 	}
 	for _, node := range c.Nodes {
 		client := node.newClient(0)
-		rediscluster.Await(t, client, len(c.Nodes))
+		AwaitCluster(t, client, len(c.Nodes))
 		client.Close()
 	}
 	return c
@@ -53,7 +52,7 @@ func (c *ClusterServers) NodeFor(t testing.TB, key string) *Server {
 		t.Fatal(err)
 	}
 	for i, node := range c.Nodes {
-		if begin, end := rediscluster.Slots(i, len(c.Nodes)); int(slot) >= begin && int(slot) <= end {
+		if begin, end := ClusterSlots(i, len(c.Nodes)); int(slot) >= begin && int(slot) <= end {
 			return node
 		}
 	}

@@ -10,9 +10,8 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/daemon"
-	"github.com/dlock/dlock/backend/backendtest/internal/cleanenv"
-	"github.com/dlock/dlock/backend/backendtest/internal/startup"
 	"github.com/dlock/dlock/internal/integration/goserver"
 )
 
@@ -59,9 +58,9 @@ func Start(t testing.TB, args ...string) *Server {
 func (s *Server) launch() {
 	s.t.Helper()
 	command := s.command()
-	program, args := cleanenv.Command(variablePrefix[s.kind], command[0], command[1:]...)
+	program, args := daemon.WithoutVariables(variablePrefix[s.kind], command[0], command[1:]...)
 	s.Daemon = daemon.Start(s.t, filepath.Join(s.dir, "log"), program, args...)
-	startup.Await(s.t, "the S3 server", s.Daemon, s.ready)
+	backendtest.AwaitServer(s.t, "the S3 server", s.Daemon, s.ready)
 }
 
 // Restart kills the server if it lives, and starts it with the same port and data.

@@ -13,7 +13,6 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/backendtest/torture"
-	"github.com/dlock/dlock/backend/internal/testhelp/fullrun"
 	"github.com/dlock/dlock/internal/boottime"
 	"github.com/dlock/dlock/internal/integration"
 )
@@ -54,7 +53,7 @@ const tries = 3
 func TestControls(t *testing.T) {
 	integration.Needs(t, "two idle CPUs")
 	for _, c := range controls {
-		if !c.often && !fullrun.Active() {
+		if !c.often && !integration.Full() {
 			continue
 		}
 		t.Run(c.flaw, func(t *testing.T) {

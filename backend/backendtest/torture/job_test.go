@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend/backendtest"
-	"github.com/dlock/dlock/backend/backendtest/internal/failurelog"
 	"github.com/dlock/dlock/backend/backendtest/torture"
 )
 
@@ -45,7 +44,7 @@ type jobs struct {
 }
 
 func newJobs(t *testing.T, ttl time.Duration) jobs {
-	return jobs{t, t.TempDir(), ttl, failurelog.Variable(t)}
+	return jobs{t, t.TempDir(), ttl, torture.DebugLogVariable(t)}
 }
 
 // job is one dlock run.

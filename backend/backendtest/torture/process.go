@@ -18,7 +18,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/backendtest/internal/child"
+	"github.com/dlock/dlock/backend/backendtest/daemon"
 	"github.com/dlock/dlock/internal/boottime"
 	"github.com/dlock/dlock/internal/integration"
 )
@@ -122,7 +122,7 @@ func (r *run) startProcess(contender int, args []string, c *Choice) *process {
 	p.Stderr = &p.said
 	p.WaitDelay = 10 * time.Second // a section that lives on has stderr
 	p.hold = r.begin(id, contender)
-	if err := child.Start(p.Cmd); err != nil {
+	if err := daemon.StartChild(p.Cmd); err != nil {
 		r.t.Error(err)
 	}
 	return p

@@ -15,9 +15,9 @@ import (
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/consultest"
 	"github.com/dlock/dlock/backend/backendtest/etcdtest"
-	"github.com/dlock/dlock/backend/backendtest/internal/seeded"
 	"github.com/dlock/dlock/backend/backendtest/relay"
 	"github.com/dlock/dlock/backend/backendtest/tairtest"
+	"github.com/dlock/dlock/backend/backendtest/torture"
 	"github.com/dlock/dlock/backend/backendtest/zktest"
 	"github.com/dlock/dlock/backend/internal/testhelp/replicatest"
 )
@@ -194,7 +194,7 @@ type survival struct {
 
 func newSurvival(t *testing.T, at setup, seed uint64) *survival {
 	return &survival{
-		jobs: newJobs(t, 0), setup: at, seed: seed, random: seeded.Random(seed, t.Name(), 0),
+		jobs: newJobs(t, 0), setup: at, seed: seed, random: torture.SeededRandom(seed, t.Name(), 0),
 	}
 }
 
@@ -211,7 +211,7 @@ func (s *survival) run(lanes []lane, strike func()) {
 	}()
 	for lock, l := range lanes {
 		for host := range l.hosts {
-			random := seeded.Random(s.seed, s.t.Name(), 1+10*lock+host)
+			random := torture.SeededRandom(s.seed, s.t.Name(), 1+10*lock+host)
 			hosts.Go(func() { s.host(lock, l, random, calm) })
 		}
 	}

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend/backendtest"
-	"github.com/dlock/dlock/backend/backendtest/internal/child"
+	"github.com/dlock/dlock/backend/backendtest/daemon"
 	"github.com/dlock/dlock/internal/proc"
 )
 
@@ -24,7 +24,7 @@ func init() {
 
 func TestSuspendedProcessesContinueWhenTheHarnessDies(t *testing.T) {
 	start := func(cmd *exec.Cmd) int {
-		if err := child.Start(cmd); err != nil {
+		if err := daemon.StartChild(cmd); err != nil {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() {

@@ -16,8 +16,6 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/backendtest/internal/failurelog"
-	"github.com/dlock/dlock/backend/backendtest/internal/seeded"
 	"github.com/dlock/dlock/backend/backendtest/relay"
 	"github.com/dlock/dlock/backend/backendtest/torture/resource"
 )
@@ -117,7 +115,7 @@ func Run(t testing.TB, c Config) Report {
 	t.Helper()
 	dir := t.TempDir()
 	r := &run{
-		Config: c, t: t, dir: dir, section: Program("section"), debugLog: failurelog.Variable(t), stop: make(chan struct{}),
+		Config: c, t: t, dir: dir, section: Program("section"), debugLog: DebugLogVariable(t), stop: make(chan struct{}),
 		live: map[*process]bool{}, holds: map[string]*hold{}, frozen: map[string]int64{},
 		relays: map[*relay.Relay]*sync.Mutex{},
 	}
@@ -227,7 +225,7 @@ func (r *run) findings() int {
 }
 
 // random is the chance of one part of the run: the same for the same seed and service name.
-func (r *run) random(part int) *rand.Rand { return seeded.Random(r.Seed, r.Service.Name, part) }
+func (r *run) random(part int) *rand.Rand { return SeededRandom(r.Seed, r.Service.Name, part) }
 
 func (r *run) stopped() bool {
 	select {

@@ -21,7 +21,6 @@ import (
 	"github.com/dlock/dlock/backend/backendtest/redistest"
 	"github.com/dlock/dlock/backend/backendtest/relay"
 	"github.com/dlock/dlock/backend/backendtest/torture"
-	"github.com/dlock/dlock/backend/internal/testhelp/fullrun"
 
 	"github.com/dlock/dlock/cmd"
 	"github.com/dlock/dlock/internal/integration"
@@ -128,7 +127,7 @@ func TestTorture(t *testing.T) {
 	total, _ := time.ParseDuration(os.Getenv("TORTURE_DURATION")) // without it, each gets shortestSlice
 	end, seed := time.Now().Add(total), chosenSeed(t)
 	services := chosen(t, slices.Concat(allServices, fullServices))
-	if !fullrun.Active() && os.Getenv("TORTURE_BACKEND") == "" {
+	if !integration.Full() && os.Getenv("TORTURE_BACKEND") == "" {
 		services = slices.DeleteFunc(services, func(e entry) bool { return !slices.Contains(quickServices, e.name) })
 	}
 	table := []string{torture.Heading}

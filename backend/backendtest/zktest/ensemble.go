@@ -18,7 +18,6 @@ import (
 
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/daemon"
-	"github.com/dlock/dlock/backend/backendtest/internal/datadir"
 	"github.com/dlock/dlock/backend/backendtest/relay"
 )
 
@@ -56,7 +55,7 @@ func startEnsemble(t testing.TB, n int, cuttable bool, settings []string) *Ensem
 	e := &Ensemble{links: map[link]*relay.Relay{}}
 	quorum, election := map[*Server]int{}, map[*Server]int{}
 	for range n {
-		s := &Server{t: t, Port: daemon.FreePort(t), Dir: datadir.InMemory(t)}
+		s := &Server{t: t, Port: daemon.FreePort(t), Dir: daemon.DirInMemory(t)}
 		quorum[s], election[s] = daemon.FreePort(t), daemon.FreePort(t)
 		e.Servers = append(e.Servers, s)
 	}

@@ -20,7 +20,6 @@ import (
 
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/daemon"
-	"github.com/dlock/dlock/backend/backendtest/internal/datadir"
 )
 
 // Server is one ZooKeeper server on a loopback port.
@@ -62,7 +61,7 @@ func Start(t testing.TB, settings ...string) *Server {
 func start(t testing.TB, settings []string) (*Server, error) {
 	t.Helper()
 	for range 10 {
-		s := &Server{t: t, Port: daemon.FreePort(t), Dir: datadir.InMemory(t), settings: settings}
+		s := &Server{t: t, Port: daemon.FreePort(t), Dir: daemon.DirInMemory(t), settings: settings}
 		if err := s.launch(); !errors.Is(err, errPortTaken) {
 			return s, err
 		}

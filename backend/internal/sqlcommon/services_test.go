@@ -16,10 +16,10 @@ import (
 	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/backendtest/mysqltest"
 	"github.com/dlock/dlock/backend/backendtest/postgrestest"
-	"github.com/dlock/dlock/backend/internal/testhelp/fullrun"
 	"github.com/dlock/dlock/backend/internal/testhelp/replicatest"
 	"github.com/dlock/dlock/backend/mysql"
 	"github.com/dlock/dlock/backend/postgres"
+	"github.com/dlock/dlock/internal/integration"
 )
 
 func open(t *testing.T, url string) backend.Backend {
@@ -98,7 +98,7 @@ func mustRenew(t *testing.T, h backend.Hold) {
 
 // crowd returns full for make full, and otherwise a number that still exceeds the connections of a site.
 func crowd(full int) int {
-	if fullrun.Active() {
+	if integration.Full() {
 		return full
 	}
 	return 70
@@ -144,7 +144,7 @@ func TestManyLocks(t *testing.T) {
 // TestManyWaiters lets many goroutines wait for a lock that another host holds.
 func TestManyWaiters(t *testing.T) {
 	t.Parallel()
-	eachSite(t, fullrun.Active(), func(t *testing.T, s site) { manyWaiters(t, s, 1) })
+	eachSite(t, integration.Full(), func(t *testing.T, s site) { manyWaiters(t, s, 1) })
 }
 
 // TestManyWaitersForManyNames is TestManyWaiters with two waiters for each lock.

@@ -4,9 +4,8 @@ import (
 	"strings"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/backend/file"
 	"github.com/dlock/dlock/backend/services"
-	"github.com/dlock/dlock/internal/accountdir"
-	"github.com/dlock/dlock/internal/advice"
 	"github.com/dlock/dlock/internal/text"
 )
 
@@ -37,10 +36,10 @@ func WrongService(name string, variables []string, local string) (warning, hint 
 	if isSafeToPaste(local) {
 		stayLocal = "add: --backend " + text.ShellQuote(local)
 	}
-	return warning, "to lock on that server, " + useServer + advice.MovesLocks + ". To keep local locks and silence this warning, " + stayLocal
+	return warning, "to lock on that server, " + useServer + backend.MovesLocks + ". To keep local locks and silence this warning, " + stayLocal
 }
 
 // isSafeToPaste reports whether the URL of a default directory also names the default directory on other hosts.
 func isSafeToPaste(local string) bool {
-	return local != "" && !accountdir.HasRandomName(strings.TrimPrefix(local, "file://"))
+	return local != "" && !file.HasRandomName(strings.TrimPrefix(local, "file://"))
 }

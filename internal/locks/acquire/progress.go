@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/internal/backoff"
 	"github.com/dlock/dlock/internal/held"
 	"github.com/dlock/dlock/internal/retry"
 )
@@ -63,7 +62,7 @@ func (p Progress) report(ctx context.Context, look func(context.Context) (backen
 		return
 	}
 	began := time.Now()
-	pauses := backoff.New(p.FirstReport, longestSilence)
+	pauses := retry.NewBackoff(p.FirstReport, longestSilence)
 	for retry.Sleep(ctx, pauses.Next()) == nil {
 		if wait, err := look(ctx); err == nil && ctx.Err() == nil {
 			p.StillWaiting(wait, time.Since(began))

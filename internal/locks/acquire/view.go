@@ -8,7 +8,6 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/internal/locks/owner"
-	"github.com/dlock/dlock/internal/precheck"
 	"github.com/dlock/dlock/internal/retry"
 )
 
@@ -44,7 +43,7 @@ func newLooker(b backend.Backend, req backend.Request) looker {
 	return func(ctx context.Context) (view, error) {
 		ctx, cancel := retry.WithTimeout(ctx, retry.LongTimeout)
 		defer cancel()
-		s, err := Inspect(precheck.With(ctx), b, req.Name)
+		s, err := Inspect(backend.WithPrecheck(ctx), b, req.Name)
 		return viewOf(s, req), err
 	}
 }

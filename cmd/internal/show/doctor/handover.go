@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/internal/advice"
 	"github.com/dlock/dlock/internal/boottime"
 	"github.com/dlock/dlock/renew"
 )
@@ -67,7 +66,7 @@ func (d *doctor) handOver(ctx context.Context, first backend.Hold, lease backend
 	lease = keeper.Stop()
 	hasExpired := lease.Ends() && boottime.Now() >= lease.Deadline() // the release reports that
 	if early && !hasExpired {
-		d.fail("exclusion", "use another lock service"+advice.MovesLocks, errors.New("a second client got the lock while the first one held it"))
+		d.fail("exclusion", "use another lock service"+backend.MovesLocks, errors.New("a second client got the lock while the first one held it"))
 	}
 	begun := time.Now()
 	released := d.release(first)

@@ -10,7 +10,6 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/internal/advice"
 	"github.com/dlock/dlock/internal/held"
 	"github.com/dlock/dlock/internal/locks/owner"
 	"github.com/dlock/dlock/internal/retry"
@@ -137,7 +136,7 @@ func timeRenewal(ctx context.Context, h backend.Hold) (backend.Lease, time.Durat
 // checkRoundTrip fails if a renewal takes so long that the lease may end before it succeeds.
 func checkRoundTrip(longest, ttl time.Duration) backend.Check {
 	const check, format = "round trip", "a renewal takes up to %s, and the TTL is %s"
-	const hint = "use a longer --ttl. Failing that, use a lock service nearby" + advice.MovesLocks
+	const hint = "use a longer --ttl. Failing that, use a lock service nearby" + backend.MovesLocks
 	switch {
 	case longest >= ttl/3:
 		return backend.Problem(check, backend.Fail, hint, format, roundTime(longest), text.Exact(ttl))

@@ -1,0 +1,8 @@
+//go:build !linux
+
+package daemon
+
+import "os/exec"
+
+// StartChild starts cmd. Only the test's clean-up ends it on this system.
+func StartChild(cmd *exec.Cmd) error { return cmd.Start() }

@@ -1,2 +1,0 @@
-// Package child starts the processes that must not outlive a test binary, even an interrupted one.
-package child
