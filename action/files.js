@@ -1,4 +1,4 @@
-// The files in the private directory of one use of the action. dlock knows the first two, see internal/locks/cijob.
+// The files in the private directory of one use of the action. dlock knows the first two, see engine/cijob.
 'use strict';
 
 module.exports = {

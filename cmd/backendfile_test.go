@@ -13,9 +13,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/internal/integration"
+	"github.com/dlock/dlock/engine/target"
 	"github.com/dlock/dlock/internal/limited"
-	"github.com/dlock/dlock/internal/locks/target"
+	"github.com/dlock/dlock/testkit/integration"
 )
 
 func TestBackendFileForms(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dlock/dlock/bench"
+	"github.com/dlock/dlock/cmd/internal/bench"
 )
 
 func TestBenchJSONHasNoCommandForACIRunner(t *testing.T) {

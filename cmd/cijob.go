@@ -5,8 +5,8 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/cmd/internal/ui"
-	"github.com/dlock/dlock/internal/locks/acquire"
-	"github.com/dlock/dlock/internal/locks/cijob"
+	"github.com/dlock/dlock/engine/acquire"
+	"github.com/dlock/dlock/engine/cijob"
 	"github.com/dlock/dlock/internal/text"
 )
 

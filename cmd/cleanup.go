@@ -3,15 +3,15 @@ package cmd
 import (
 	"context"
 
+	"github.com/dlock/dlock/backend/request/cleanup"
 	"github.com/dlock/dlock/cmd/internal/job/interrupt"
-	"github.com/dlock/dlock/internal/cleanup"
-	"github.com/dlock/dlock/internal/locks"
+	"github.com/dlock/dlock/engine"
 	"github.com/dlock/dlock/internal/text"
 )
 
 // watchCleanup must be called before a lock is requested. cleanupCtx is the context for cleaning up. finish waits until the
 // unused locks have been given back, and warns about those that may be left.
-func (a *app) watchCleanup(service *locks.Service) (cleanupCtx context.Context, finish func()) {
+func (a *app) watchCleanup(service *engine.Service) (cleanupCtx context.Context, finish func()) {
 	cleanupCtx, stop := interrupt.CleanupContext()
 	return cleanupCtx, func() {
 		defer stop()
@@ -22,7 +22,7 @@ func (a *app) watchCleanup(service *locks.Service) (cleanupCtx context.Context, 
 	}
 }
 
-func (a *app) leftoverHint(service *locks.Service, req cleanup.Leftover) string {
+func (a *app) leftoverHint(service *engine.Service, req cleanup.Leftover) string {
 	// On Consul, a dead waiter never becomes a holder, so no release would find it.
 	if req.WasWaiting && service.Limits().Kind == "consul" {
 		return "to free it sooner, destroy the session of the waiter with the token " + req.Token +

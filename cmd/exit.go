@@ -14,9 +14,9 @@ import (
 	"github.com/dlock/dlock/cmd/internal/job/session"
 	"github.com/dlock/dlock/cmd/internal/mistakes"
 	"github.com/dlock/dlock/cmd/internal/show/status"
-	"github.com/dlock/dlock/internal/held"
-	"github.com/dlock/dlock/internal/locks/schedule"
-	"github.com/dlock/dlock/internal/locks/target"
+	"github.com/dlock/dlock/engine/schedule"
+	"github.com/dlock/dlock/engine/target"
+	"github.com/dlock/dlock/renew/held"
 	"github.com/dlock/dlock/runner"
 )
 

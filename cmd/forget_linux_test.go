@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/file"
+	"github.com/dlock/dlock/testkit/backendtest"
 )
 
 // Each line of the kernel's list takes allocations, so they show how often it is read.

@@ -7,9 +7,9 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/cmd/internal/job/session"
-	"github.com/dlock/dlock/internal/locks"
-	"github.com/dlock/dlock/internal/locks/acquire"
-	"github.com/dlock/dlock/internal/locks/target"
+	"github.com/dlock/dlock/engine"
+	"github.com/dlock/dlock/engine/acquire"
+	"github.com/dlock/dlock/engine/target"
 	"github.com/dlock/dlock/internal/text"
 	"github.com/dlock/dlock/runner"
 )
@@ -44,11 +44,11 @@ type job struct {
 
 // work says what runs under which locks.
 type work struct {
-	plan    locks.Plan
+	plan    engine.Plan
 	command session.Job // without what jobOptions decide
 
 	// acquired is called before the start. After an error, the locks are released.
-	acquired func([]locks.Lock) error
+	acquired func([]engine.Lock) error
 }
 
 // newJob starts the guard process, which the caller must close. Call it early, since the guard takes the longest.
@@ -61,7 +61,7 @@ func newJob(a *app, o *jobOptions, signals *runner.Signals) *job {
 }
 
 // do takes the locks from the service of t, runs the work, and releases the locks. The error says why it did not start.
-func (j *job) do(service *locks.Service, t target.Target, w work) (none session.Outcome, _ error) {
+func (j *job) do(service *engine.Service, t target.Target, w work) (none session.Outcome, _ error) {
 	// If a signal ended this process while it forks the guard process, the child would keep the
 	// lock's file open until it executes its program.
 	j.signals.Await()
@@ -81,7 +81,7 @@ func (j *job) do(service *locks.Service, t target.Target, w work) (none session.
 	}
 	events.lockWarnings.forgetFailures() // earlier failures concern locks that the wait has given up and taken again
 	if err := w.acquired(taken); err != nil {
-		locks.Undo(taken)
+		engine.Undo(taken)
 		return none, err
 	}
 	j.noteShortGrace(taken[0].Lease())
@@ -112,7 +112,7 @@ func (j *job) noteShortGrace(lease backend.Lease) {
 }
 
 // plan returns the plan for the lock NAME, with who as its holder. It refuses what the service cannot do.
-func (o *jobOptions) plan(s settings, limits backend.Limits, who backend.Owner) (locks.Plan, error) {
+func (o *jobOptions) plan(s settings, limits backend.Limits, who backend.Owner) (engine.Plan, error) {
 	leases, grace := limits, o.grace
 	if who.Kind == backend.Detached {
 		leases = limits.ForDetached()
@@ -121,6 +121,6 @@ func (o *jobOptions) plan(s settings, limits backend.Limits, who backend.Owner) 
 	ttl, err := s.chooseTTL(o.ttl, o.grace, leases)
 	req := o.request(o.name, who, ttl, grace)
 	waiting := acquire.Options{Wait: time.Duration(o.wait), MaxWaiters: int(o.maxWaiters), CheckParent: true}
-	p := locks.Plan{Requests: []backend.Request{req}, Waiting: waiting, Pool: o.pool}
+	p := engine.Plan{Requests: []backend.Request{req}, Waiting: waiting, Pool: o.pool}
 	return p, cmp.Or(o.checkPoolWorks(limits), err, o.checkLimits(limits, req))
 }

@@ -14,9 +14,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/internal/boottime"
 	"github.com/dlock/dlock/internal/proc"
+	"github.com/dlock/dlock/testkit/backendtest"
 )
 
 // patience is the longest time to wait for something that must happen.

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/internal/locks"
+	"github.com/dlock/dlock/engine"
 )
 
 const (
@@ -100,7 +100,7 @@ func (o *runOptions) checkLocks(limits backend.Limits) error {
 }
 
 // checkInheritedMember refuses to reuse the lock of an outer run that has no member of this pool.
-func (o *runOptions) checkInheritedMember(outer locks.Lock) error {
+func (o *runOptions) checkInheritedMember(outer engine.Lock) error {
 	member := os.Getenv("DLOCK_SLOT")
 	if outer.Member {
 		member = outer.Name

@@ -6,12 +6,12 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/cmd/internal/ui"
-	"github.com/dlock/dlock/internal/locks"
-	"github.com/dlock/dlock/internal/locks/owner"
+	"github.com/dlock/dlock/engine"
+	"github.com/dlock/dlock/engine/owner"
 )
 
 // plan describes the locks of dlock run.
-func (o *runOptions) plan(s settings, limits backend.Limits) (locks.Plan, error) {
+func (o *runOptions) plan(s settings, limits backend.Limits) (engine.Plan, error) {
 	if o.token.value != "" {
 		return o.stepPlan(s, limits)
 	}
@@ -36,7 +36,7 @@ func (o *runOptions) plan(s settings, limits backend.Limits) (locks.Plan, error)
 }
 
 // stepPlan describes a run under the lock of a token.
-func (o *runOptions) stepPlan(s settings, limits backend.Limits) (p locks.Plan, err error) {
+func (o *runOptions) stepPlan(s settings, limits backend.Limits) (p engine.Plan, err error) {
 	p.Requests = []backend.Request{{Name: o.name, Grace: time.Duration(o.grace)}}
 	p.Token = o.token.value
 	p.Step.Inner = o.token.inner
@@ -48,7 +48,7 @@ func (o *runOptions) stepPlan(s settings, limits backend.Limits) (p locks.Plan, 
 }
 
 // withStepWarnings returns a step that warns if the service does not learn of its start or its end.
-func withStepWarnings(step locks.Step, u *ui.Printer, name string) locks.Step {
+func withStepWarnings(step engine.Step, u *ui.Printer, name string) engine.Step {
 	step.Unlisted = func(why error) {
 		u.Warn(name, "dlock release will not wait for this step, since it cannot be stored: %v", why)
 	}

@@ -7,8 +7,8 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/internal/boottime"
-	"github.com/dlock/dlock/internal/held"
 	"github.com/dlock/dlock/internal/text"
+	"github.com/dlock/dlock/renew/held"
 )
 
 // maxNamedLocks is the number of locks that get their own line for the same trouble.

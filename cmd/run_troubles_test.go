@@ -10,7 +10,7 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/cmd/internal/ui"
-	"github.com/dlock/dlock/internal/held"
+	"github.com/dlock/dlock/renew/held"
 )
 
 func TestOutageOfManyLocksTakesFewLines(t *testing.T) {

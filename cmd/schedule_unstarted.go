@@ -6,7 +6,7 @@ import (
 	"github.com/dlock/dlock/backend/services"
 	"github.com/dlock/dlock/cmd/internal/job/interrupt"
 	"github.com/dlock/dlock/cmd/internal/mistakes"
-	"github.com/dlock/dlock/internal/locks"
+	"github.com/dlock/dlock/engine"
 	"github.com/dlock/dlock/runner"
 )
 
@@ -38,7 +38,7 @@ func (a *app) noteUnfound(o *runOptions, cause error, nameInDoubt bool) {
 }
 
 // noteUnstarted stores that the command of a periodic job could not be started, if cause says so. Many crontabs discard the message.
-func (a *app) noteUnstarted(service *locks.Service, plan locks.Plan, cause error, nameInDoubt bool) {
+func (a *app) noteUnstarted(service *engine.Service, plan engine.Plan, cause error, nameInDoubt bool) {
 	start, ok := errors.AsType[*runner.StartError](cause)
 	if !ok || !plan.Periodic() {
 		return

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"strconv"
 
-	"github.com/dlock/dlock/internal/locks/schedule"
+	"github.com/dlock/dlock/engine/schedule"
 )
 
 const sequenceUsage = "do not start if a run with a higher `N` has already started. Use a number that grows with each version, such as a pipeline ID"

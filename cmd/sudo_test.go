@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dlock/dlock/internal/locks/target"
+	"github.com/dlock/dlock/engine/target"
 )
 
 func TestSudoKeepsTheLock(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/backendtest/memorytest"
-	"github.com/dlock/dlock/internal/boottime/virtualtime"
+	"github.com/dlock/dlock/testkit/memorytest"
+	"github.com/dlock/dlock/testkit/virtualtime"
 )
 
 // The service applies the take, loses its answer, and is then down for a while.

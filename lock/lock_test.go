@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/backendtest/memorytest"
-	"github.com/dlock/dlock/internal/boottime/virtualtime"
-	_ "github.com/dlock/dlock/internal/integration" // hides the user's settings
+	_ "github.com/dlock/dlock/testkit/integration" // hides the user's settings
+	"github.com/dlock/dlock/testkit/memorytest"
+	"github.com/dlock/dlock/testkit/virtualtime"
 )
 
 func memory() backend.Backend { return new(memorytest.Server).Open("") }

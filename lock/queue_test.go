@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/backendtest/memorytest"
-	"github.com/dlock/dlock/internal/boottime/virtualtime"
+	"github.com/dlock/dlock/testkit/memorytest"
+	"github.com/dlock/dlock/testkit/virtualtime"
 )
 
 const crowdSize = 3 * mostAsking

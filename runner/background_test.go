@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/dlock/dlock/internal/boottime"
-	"github.com/dlock/dlock/internal/integration"
+	"github.com/dlock/dlock/testkit/integration"
 )
 
 func TestSurvivorsAreWaitedFor(t *testing.T) {

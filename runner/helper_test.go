@@ -20,9 +20,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/internal/boottime"
 	"github.com/dlock/dlock/internal/proc"
+	"github.com/dlock/dlock/testkit/backendtest"
 )
 
 // run is a miniature run under test.

@@ -13,8 +13,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/dlock/dlock/internal/integration"
 	"github.com/dlock/dlock/internal/proc"
+	"github.com/dlock/dlock/testkit/integration"
 )
 
 func lookPath(t *testing.T, name string) string {

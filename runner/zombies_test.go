@@ -15,8 +15,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/dlock/dlock/internal/integration"
 	"github.com/dlock/dlock/internal/proc"
+	"github.com/dlock/dlock/testkit/integration"
 )
 
 // noInit starts a command, adopts its orphans and reaps none, like "sleep infinity" as process 1 of a container.

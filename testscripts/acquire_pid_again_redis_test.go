@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dlock/dlock/backend/backendtest/redistest"
-	"github.com/dlock/dlock/backend/backendtest/relay"
-	"github.com/dlock/dlock/backend/backendtest/tairtest"
+	"github.com/dlock/dlock/testkit/redistest"
+	"github.com/dlock/dlock/testkit/relay"
+	"github.com/dlock/dlock/testkit/tairtest"
 )
 
 // The release of the first call travels slowly, so the second call overtakes it.

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dlock/dlock/backend/backendtest"
-	"github.com/dlock/dlock/internal/locks/keeper"
+	"github.com/dlock/dlock/engine/keeper"
+	"github.com/dlock/dlock/testkit/backendtest"
 )
 
 func TestNoWaitDoesNotWaitForTheSubshellOfAnEndedScript(t *testing.T) {

@@ -5,7 +5,7 @@ package testscripts
 import (
 	"testing"
 
-	"github.com/dlock/dlock/backend/backendtest/redistest"
+	"github.com/dlock/dlock/testkit/redistest"
 )
 
 // The keeper has left the directory, and needs the new password for the release.

@@ -16,9 +16,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dlock/dlock/backend/backendtest"
-	"github.com/dlock/dlock/backend/backendtest/redistest"
 	"github.com/dlock/dlock/internal/proc"
+	"github.com/dlock/dlock/testkit/backendtest"
+	"github.com/dlock/dlock/testkit/redistest"
 )
 
 // lockedScript locks itself, and stays inside until it is killed. It also locks a file that dlock does not know, which

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/dlock/dlock/backend/backendtest"
+	"github.com/dlock/dlock/testkit/backendtest"
 )
 
 // TestSeveralLocksUnderKills lets 20 processes take random subsets of five locks, named in random order. Some are

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/dlock/dlock/backend/backendtest/mysqltest"
+	"github.com/dlock/dlock/testkit/mysqltest"
 )
 
 // TestBackupThatLocksAllTables lets a backup lock all tables for longer than its lease, as

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dlock/dlock/internal/integration"
+	"github.com/dlock/dlock/testkit/integration"
 )
 
 // TestBenchPage measures one service of each kind side by side, and opens the page of

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/internal/proc"
+	"github.com/dlock/dlock/testkit/backendtest"
 )
 
 // ciRunner imitates how a CI system starts and cancels a job. The tests of the action imitate GitHub's post steps and

@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dlock/dlock/backend/backendtest"
-	"github.com/dlock/dlock/internal/integration"
+	"github.com/dlock/dlock/testkit/backendtest"
+	"github.com/dlock/dlock/testkit/integration"
 )
 
 // TestOncePerWithDifferentClocks runs the same job on two hosts, as cron does. The clock of one host is 20 seconds

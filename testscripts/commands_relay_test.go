@@ -6,7 +6,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"github.com/dlock/dlock/backend/backendtest/relay"
+	"github.com/dlock/dlock/testkit/relay"
 )
 
 var serverAddr = regexp.MustCompile(`127\.0\.0\.1:\d+`)

@@ -9,8 +9,8 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/internal/proc"
+	"github.com/dlock/dlock/testkit/backendtest"
 )
 
 // crashHost kills a process with all its descendants, as the crash of a host does. If only dlock were killed, its guard

@@ -11,10 +11,10 @@ import (
 	"testing"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/backendtest/daemon"
-	"github.com/dlock/dlock/backend/backendtest/etcdtest"
-	"github.com/dlock/dlock/backend/backendtest/mysqltest"
 	"github.com/dlock/dlock/internal/text"
+	"github.com/dlock/dlock/testkit/daemon"
+	"github.com/dlock/dlock/testkit/etcdtest"
+	"github.com/dlock/dlock/testkit/mysqltest"
 )
 
 // These tests follow hints and the manual to the letter, on servers that also hold an application's data.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/hashicorp/consul/api"
 
-	"github.com/dlock/dlock/backend/backendtest/consultest"
+	"github.com/dlock/dlock/testkit/consultest"
 )
 
 // TestRightsOfTheConsulPage gives a token the printed policy, which must be enough for a run, a step and dlock doctor.

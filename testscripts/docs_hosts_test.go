@@ -11,8 +11,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/dlock/dlock/internal/integration"
-	"github.com/dlock/dlock/internal/integration/programs"
+	"github.com/dlock/dlock/testkit/integration"
+	"github.com/dlock/dlock/testkit/integration/programs"
 )
 
 var (

@@ -44,7 +44,7 @@ func tableColumn(page, heading string) string {
 // productSource returns the Go code of the program, without tests and lines of comment.
 func productSource(t *testing.T) string {
 	var source strings.Builder
-	for _, root := range []string{"../backend", "../cmd", "../internal", "../renew", "../runner"} {
+	for _, root := range []string{"../backend", "../cmd", "../internal", "../engine", "../renew", "../runner"} {
 		err := filepath.WalkDir(root, func(path string, _ fs.DirEntry, err error) error {
 			if strings.HasSuffix(path, ".go") && !strings.HasSuffix(path, "_test.go") && !strings.Contains(path, "test/") {
 				source.WriteString(read(t, path))

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dlock/dlock/backend/backendtest/mysqltest"
-	"github.com/dlock/dlock/backend/backendtest/postgrestest"
+	"github.com/dlock/dlock/testkit/mysqltest"
+	"github.com/dlock/dlock/testkit/postgrestest"
 )
 
 // TestSetupOfTheSQLPages runs the printed statements on a new server. They must be enough for a run and for dlock doctor.

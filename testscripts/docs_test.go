@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dlock/dlock/backend/backendtest/mysqltest"
-	"github.com/dlock/dlock/internal/integration"
+	"github.com/dlock/dlock/testkit/integration"
+	"github.com/dlock/dlock/testkit/mysqltest"
 )
 
 const readme = "../README.md"

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/internal/calendar"
-	"github.com/dlock/dlock/internal/integration"
+	"github.com/dlock/dlock/testkit/integration"
 )
 
 // testTranscript types the commands of a console block into a terminal, and compares their output with the page.

@@ -7,8 +7,8 @@ import (
 	"os/exec"
 	"testing"
 
-	"github.com/dlock/dlock/backend/backendtest"
-	"github.com/dlock/dlock/backend/backendtest/k8stest"
+	"github.com/dlock/dlock/testkit/backendtest"
+	"github.com/dlock/dlock/testkit/k8stest"
 )
 
 // TestKubernetesDoctorWithResourceNames gives a service account the rights for one Lease. RBAC cannot limit "create" by name.

@@ -13,9 +13,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dlock/dlock/backend/backendtest/consultest"
-	"github.com/dlock/dlock/backend/backendtest/daemon"
-	"github.com/dlock/dlock/internal/integration"
+	"github.com/dlock/dlock/testkit/consultest"
+	"github.com/dlock/dlock/testkit/daemon"
+	"github.com/dlock/dlock/testkit/integration"
 )
 
 // startProxy returns the address of an HTTP proxy that passes these methods to one server, and refuses all others, as Squid does.

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/dlock/dlock/internal/integration"
+	"github.com/dlock/dlock/testkit/integration"
 )
 
 // withEmptyDir returns a command that runs as root of a mount namespace, where an empty directory hides the host's dir.

@@ -11,9 +11,9 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/dlock/dlock/backend/backendtest"
-	"github.com/dlock/dlock/backend/backendtest/etcdtest"
 	"github.com/dlock/dlock/backend/etcd"
+	"github.com/dlock/dlock/testkit/backendtest"
+	"github.com/dlock/dlock/testkit/etcdtest"
 )
 
 // etcdPlace is a prefix on a server that dlock shares with etcdctl lock.

@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dlock/dlock/backend/backendtest/mysqltest"
+	"github.com/dlock/dlock/testkit/mysqltest"
 )
 
 // TestPessimisticScripts runs its own scripts, and some that need no detached locks, which

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dlock/dlock/backend/backendtest/daemon"
-	"github.com/dlock/dlock/backend/backendtest/relay"
+	"github.com/dlock/dlock/testkit/daemon"
+	"github.com/dlock/dlock/testkit/relay"
 )
 
 // TestRedlockFarServers: five servers, each so far away that taking the lock leaves less than a third of

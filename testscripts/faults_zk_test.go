@@ -15,11 +15,11 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
-	"github.com/dlock/dlock/backend/backendtest"
-	"github.com/dlock/dlock/backend/backendtest/daemon"
-	"github.com/dlock/dlock/backend/backendtest/relay"
-	"github.com/dlock/dlock/backend/backendtest/zktest"
 	"github.com/dlock/dlock/backend/zookeeper"
+	"github.com/dlock/dlock/testkit/backendtest"
+	"github.com/dlock/dlock/testkit/daemon"
+	"github.com/dlock/dlock/testkit/relay"
+	"github.com/dlock/dlock/testkit/zktest"
 )
 
 // zkLock opens the locks below /x of servers, for a contender of the test's own.

@@ -7,8 +7,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/dlock/dlock/backend/backendtest/redistest"
-	"github.com/dlock/dlock/backend/backendtest/relay"
+	"github.com/dlock/dlock/testkit/redistest"
+	"github.com/dlock/dlock/testkit/relay"
 )
 
 // TestShutdownWithoutTheService: a host that shuts down has lost its network when dlock gets the signal.

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dlock/dlock/backend/backendtest"
-	"github.com/dlock/dlock/internal/integration"
+	"github.com/dlock/dlock/testkit/backendtest"
+	"github.com/dlock/dlock/testkit/integration"
 )
 
 // TestPrometheusReadsTheMetrics lets Prometheus' own parser read what we write.

@@ -18,9 +18,9 @@ import (
 	"github.com/creack/pty"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/services"
-	"github.com/dlock/dlock/internal/integration"
+	"github.com/dlock/dlock/testkit/backendtest"
+	"github.com/dlock/dlock/testkit/integration"
 )
 
 // open opens a service as dlock does.

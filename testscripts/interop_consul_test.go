@@ -14,7 +14,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"github.com/dlock/dlock/backend/backendtest/consultest"
+	"github.com/dlock/dlock/testkit/consultest"
 )
 
 // consulPlace is a prefix on a server where dlock and `consul lock` meet.

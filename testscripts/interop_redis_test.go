@@ -21,8 +21,8 @@ import (
 	"github.com/google/uuid"
 	"github.com/redis/go-redis/v9"
 
-	"github.com/dlock/dlock/backend/backendtest/redistest"
-	"github.com/dlock/dlock/internal/integration"
+	"github.com/dlock/dlock/testkit/integration"
+	"github.com/dlock/dlock/testkit/redistest"
 )
 
 // redisPeer is a program of peers/ that takes locks on Redis by other means than dlock.

@@ -10,8 +10,8 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/dlock/dlock/backend/backendtest/daemon"
-	"github.com/dlock/dlock/backend/backendtest/zktest"
+	"github.com/dlock/dlock/testkit/daemon"
+	"github.com/dlock/dlock/testkit/zktest"
 )
 
 // zkPeer is a program of peers/zk that takes locks on ZooKeeper by other means than dlock.

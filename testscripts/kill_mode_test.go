@@ -5,8 +5,8 @@ package testscripts
 import (
 	"testing"
 
-	"github.com/dlock/dlock/backend/backendtest/redistest"
-	"github.com/dlock/dlock/backend/backendtest/relay"
+	"github.com/dlock/dlock/testkit/redistest"
+	"github.com/dlock/dlock/testkit/relay"
 )
 
 // TestMixedKillsADeafWorkerInTime cuts a run off from its server. The next job fails if the worker still has its file.

@@ -12,9 +12,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dlock/dlock/backend/backendtest/redistest"
-	"github.com/dlock/dlock/backend/backendtest/relay"
 	"github.com/dlock/dlock/internal/proc"
+	"github.com/dlock/dlock/testkit/redistest"
+	"github.com/dlock/dlock/testkit/relay"
 )
 
 // TestCrashReleaseOutlastsAnOutage also looks at the process that waits for the service meanwhile.

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dlock/dlock/backend/backendtest/k8stest"
+	"github.com/dlock/dlock/testkit/k8stest"
 )
 
 // Run these tests with "make test-all BACKEND=kubernetes".

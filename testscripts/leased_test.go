@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/internal/proc"
+	"github.com/dlock/dlock/testkit/backendtest"
 )
 
 // leased is a dlock that runs a command under a lease, with what it says in a file.

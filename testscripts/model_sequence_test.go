@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dlock/dlock/backend/backendtest"
+	"github.com/dlock/dlock/testkit/backendtest"
 )
 
 // sequence runs dlock for TestRandomCommands, and compares it with the model. The log of a failed test shows every command.

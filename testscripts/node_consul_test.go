@@ -10,10 +10,10 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/dlock/dlock/backend/backendtest"
-	"github.com/dlock/dlock/backend/backendtest/consultest"
-	"github.com/dlock/dlock/backend/backendtest/relay"
-	"github.com/dlock/dlock/internal/integration"
+	"github.com/dlock/dlock/testkit/backendtest"
+	"github.com/dlock/dlock/testkit/consultest"
+	"github.com/dlock/dlock/testkit/integration"
+	"github.com/dlock/dlock/testkit/relay"
 )
 
 const jobsWithNode = "/jobs?node=dlock-sessions"

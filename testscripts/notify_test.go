@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dlock/dlock/backend/backendtest/redistest"
-	"github.com/dlock/dlock/internal/integration"
+	"github.com/dlock/dlock/testkit/integration"
+	"github.com/dlock/dlock/testkit/redistest"
 )
 
 // TestRedisWithoutMemoryIsAnAlarm posts to a URL. The check first waits for the end of the outage, as a job would.

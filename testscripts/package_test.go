@@ -14,8 +14,8 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/dlock/dlock/backend/backendtest/daemon"
-	"github.com/dlock/dlock/internal/integration"
+	"github.com/dlock/dlock/testkit/daemon"
+	"github.com/dlock/dlock/testkit/integration"
 )
 
 // packages has the program as it is released, and the packages made of it.

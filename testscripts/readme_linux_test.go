@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dlock/dlock/internal/integration"
+	"github.com/dlock/dlock/testkit/integration"
 )
 
 // TestReadmeWorksWhenPasted types every command of the README except "make test" into one terminal, unchanged, as an

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/dlock/dlock/backend/services"
-	"github.com/dlock/dlock/internal/locks/target"
+	"github.com/dlock/dlock/engine/target"
 )
 
 func TestLintAlarmUnderCron(t *testing.T) {

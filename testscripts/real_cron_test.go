@@ -22,9 +22,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dlock/dlock/backend/backendtest/daemon"
-	"github.com/dlock/dlock/backend/backendtest/redistest"
-	"github.com/dlock/dlock/internal/integration"
+	"github.com/dlock/dlock/testkit/daemon"
+	"github.com/dlock/dlock/testkit/integration"
+	"github.com/dlock/dlock/testkit/redistest"
 )
 
 // The same crontab on two hosts: one of them runs the job, and neither mails anything but

@@ -5,7 +5,7 @@ package testscripts
 import (
 	"testing"
 
-	"github.com/dlock/dlock/backend/backendtest/k8stest"
+	"github.com/dlock/dlock/testkit/k8stest"
 )
 
 func TestKubernetesSequenceOfBuilds(t *testing.T) {

@@ -5,7 +5,7 @@ package testscripts
 import (
 	"testing"
 
-	"github.com/dlock/dlock/backend/backendtest/tairtest"
+	"github.com/dlock/dlock/testkit/tairtest"
 )
 
 func TestTairSequenceOfBuilds(t *testing.T) {

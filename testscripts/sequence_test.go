@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// TestSequenceOfBuilds starts six builds in a random order. Package locks tries many more orders, in virtual time.
+// TestSequenceOfBuilds starts six builds in a random order. Package engine tries many more orders, in virtual time.
 func TestSequenceOfBuilds(t *testing.T) {
 	t.Parallel()
 	for _, b := range backends {

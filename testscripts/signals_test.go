@@ -6,7 +6,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/dlock/dlock/backend/backendtest"
+	"github.com/dlock/dlock/testkit/backendtest"
 )
 
 var endSignals = []syscall.Signal{

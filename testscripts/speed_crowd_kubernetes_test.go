@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/dlock/dlock/backend/backendtest/k8stest"
-	"github.com/dlock/dlock/backend/backendtest/relay"
+	"github.com/dlock/dlock/testkit/k8stest"
+	"github.com/dlock/dlock/testkit/relay"
 )
 
 // BenchmarkCrowdInACluster is BenchmarkCrowd for Kubernetes, whose address is in a kubeconfig.

@@ -16,10 +16,10 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/backendtest"
-	"github.com/dlock/dlock/backend/backendtest/relay"
-	"github.com/dlock/dlock/backend/backendtest/tairtest"
 	golock "github.com/dlock/dlock/lock"
+	"github.com/dlock/dlock/testkit/backendtest"
+	"github.com/dlock/dlock/testkit/relay"
+	"github.com/dlock/dlock/testkit/tairtest"
 )
 
 // BenchmarkCrowd lets goroutines take turns at one lock, and prints figures for docs/development/performance.md. The aim is that 1,000

@@ -13,8 +13,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/file"
+	"github.com/dlock/dlock/testkit/backendtest"
 )
 
 // compareCosts reports the median CPU time of a task on files, in turns with the dlock of -against. prepare gets a dlock

@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/services"
+	"github.com/dlock/dlock/testkit/backendtest"
 )
 
 var inspectedNames = flag.Int("names", 10000, "number of locks in BenchmarkInspect")

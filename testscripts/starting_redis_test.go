@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dlock/dlock/backend/backendtest/redistest"
+	"github.com/dlock/dlock/testkit/redistest"
 )
 
 // TestStoppedWhileStarting stops a dlock at any moment of its start until its lease is over

@@ -16,10 +16,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dlock/dlock/backend/backendtest/consultest"
-	"github.com/dlock/dlock/backend/backendtest/relay"
-	"github.com/dlock/dlock/backend/backendtest/tairtest"
 	golock "github.com/dlock/dlock/lock"
+	"github.com/dlock/dlock/testkit/consultest"
+	"github.com/dlock/dlock/testkit/relay"
+	"github.com/dlock/dlock/testkit/tairtest"
 )
 
 var measureSurvival = flag.Bool("survival", false, "TestOutageAndCrash measures the table of docs/measurements.md, which needs a quiet machine")

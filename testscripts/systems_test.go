@@ -13,7 +13,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/txtar"
 
-	"github.com/dlock/dlock/internal/integration"
+	"github.com/dlock/dlock/testkit/integration"
 )
 
 // hasLinuxTools is the condition [linux-tools] of the scripts: this system has /proc, util-linux and GNU's coreutils.

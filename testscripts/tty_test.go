@@ -12,9 +12,9 @@ import (
 
 	"github.com/creack/pty"
 
-	"github.com/dlock/dlock/backend/backendtest"
-	"github.com/dlock/dlock/internal/integration"
 	"github.com/dlock/dlock/internal/proc"
+	"github.com/dlock/dlock/testkit/backendtest"
+	"github.com/dlock/dlock/testkit/integration"
 )
 
 // terminal is an interactive shell in a pseudo terminal, with dlock in its PATH.

@@ -5,7 +5,7 @@ package testscripts
 import (
 	"testing"
 
-	"github.com/dlock/dlock/backend/backendtest/daemon"
+	"github.com/dlock/dlock/testkit/daemon"
 )
 
 func consulURL(addr string) string { return "consul://" + addr + "/x" }

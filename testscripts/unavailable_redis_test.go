@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dlock/dlock/backend/backendtest/daemon"
-	"github.com/dlock/dlock/backend/backendtest/redistest"
+	"github.com/dlock/dlock/testkit/daemon"
+	"github.com/dlock/dlock/testkit/redistest"
 )
 
 // fullListener has a full backlog, so that connecting hangs, as it does behind a firewall that drops packets.

@@ -8,10 +8,10 @@ import (
 	"github.com/hashicorp/consul/api"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/backendtest"
-	"github.com/dlock/dlock/backend/backendtest/consultest"
 	"github.com/dlock/dlock/backend/consul"
-	"github.com/dlock/dlock/internal/integration"
+	"github.com/dlock/dlock/testkit/backendtest"
+	"github.com/dlock/dlock/testkit/consultest"
+	"github.com/dlock/dlock/testkit/integration"
 )
 
 // open opens the service of a URL.

@@ -8,8 +8,8 @@ import (
 	"github.com/hashicorp/consul/api"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/queue"
-	"github.com/dlock/dlock/backend/record"
+	"github.com/dlock/dlock/backend/rules/queue"
+	"github.com/dlock/dlock/backend/rules/record"
 )
 
 // A lock remembers each run in a key of its own. The transaction that takes the lock stores the run

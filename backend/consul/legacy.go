@@ -6,7 +6,7 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/internal/queued"
-	"github.com/dlock/dlock/backend/record"
+	"github.com/dlock/dlock/backend/rules/record"
 )
 
 // The first release uses the same keys and field names, but counts in milliseconds, where later ones have nanoseconds and

@@ -6,7 +6,7 @@ import (
 	"github.com/hashicorp/consul/api"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/internal/retry"
+	"github.com/dlock/dlock/backend/request/retry"
 )
 
 // Consul tests the lock-delay when a transaction arrives, but its conditions only when it commits. If the holder's session

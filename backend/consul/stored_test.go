@@ -12,10 +12,10 @@ import (
 	"github.com/hashicorp/consul/api"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/backendtest"
-	"github.com/dlock/dlock/backend/backendtest/consultest"
 	"github.com/dlock/dlock/backend/consul"
 	"github.com/dlock/dlock/internal/boottime"
+	"github.com/dlock/dlock/testkit/backendtest"
+	"github.com/dlock/dlock/testkit/consultest"
 )
 
 func op(verb api.KVOp, key, session, value string) *api.KVTxnOp {

@@ -15,10 +15,10 @@ import (
 	"github.com/hashicorp/consul/api"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/backendtest"
-	"github.com/dlock/dlock/backend/backendtest/consultest"
-	"github.com/dlock/dlock/backend/backendtest/daemon"
 	"github.com/dlock/dlock/backend/consul"
+	"github.com/dlock/dlock/testkit/backendtest"
+	"github.com/dlock/dlock/testkit/consultest"
+	"github.com/dlock/dlock/testkit/daemon"
 )
 
 // newToken makes a token with these rules and returns its secret and its accessor.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/internal/queued"
-	"github.com/dlock/dlock/backend/record"
+	"github.com/dlock/dlock/backend/rules/record"
 	"github.com/dlock/dlock/internal/stored"
 )
 

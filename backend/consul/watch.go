@@ -7,7 +7,7 @@ import (
 	"github.com/hashicorp/consul/api"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/contend"
+	"github.com/dlock/dlock/backend/request/contend"
 )
 
 // watchedLeast is the shortest blocking query of a holder.

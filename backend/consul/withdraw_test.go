@@ -14,9 +14,9 @@ import (
 	"github.com/hashicorp/consul/api"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/backendtest"
-	"github.com/dlock/dlock/backend/backendtest/consultest"
-	"github.com/dlock/dlock/internal/cleanup"
+	"github.com/dlock/dlock/backend/request/cleanup"
+	"github.com/dlock/dlock/testkit/backendtest"
+	"github.com/dlock/dlock/testkit/consultest"
 )
 
 func TestCanceledTakeLeavesNothing(t *testing.T) {

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/dlock/dlock/backend/backendtest"
-	"github.com/dlock/dlock/backend/backendtest/etcdtest"
 	"github.com/dlock/dlock/backend/etcd"
+	"github.com/dlock/dlock/testkit/backendtest"
+	"github.com/dlock/dlock/testkit/etcdtest"
 )
 
 func TestOneMoreThanABatch(t *testing.T) {

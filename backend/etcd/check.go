@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/internal/httpclient"
+	"github.com/dlock/dlock/backend/request/httpclient"
+	"github.com/dlock/dlock/backend/request/retry"
 	"github.com/dlock/dlock/internal/limited"
-	"github.com/dlock/dlock/internal/retry"
 )
 
 // serverStatus is the answer to a request for the status of one server.

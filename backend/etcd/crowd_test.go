@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dlock/dlock/backend/backendtest"
-	"github.com/dlock/dlock/backend/backendtest/etcdtest"
-	"github.com/dlock/dlock/backend/backendtest/relay"
+	"github.com/dlock/dlock/testkit/backendtest"
+	"github.com/dlock/dlock/testkit/etcdtest"
+	"github.com/dlock/dlock/testkit/relay"
 )
 
 func TestCrowd(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/internal/httpclient"
+	"github.com/dlock/dlock/backend/request/httpclient"
 	"github.com/dlock/dlock/internal/text"
 )
 

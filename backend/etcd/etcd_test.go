@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/backendtest"
-	"github.com/dlock/dlock/backend/queue"
+	"github.com/dlock/dlock/backend/rules/queue"
+	"github.com/dlock/dlock/testkit/backendtest"
 )
 
 func TestParseURL(t *testing.T) {

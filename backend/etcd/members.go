@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/internal/httpclient"
-	"github.com/dlock/dlock/internal/retry"
+	"github.com/dlock/dlock/backend/request/httpclient"
+	"github.com/dlock/dlock/backend/request/retry"
 )
 
 // host returns the address of a server. The numbers go round the hosts of the URL.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/internal/queued"
-	"github.com/dlock/dlock/backend/record"
+	"github.com/dlock/dlock/backend/rules/record"
 )
 
 // storedPeriod is the value of the key of a period. The text is a string, so that no release takes it for a run.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/backendtest/etcdtest"
+	"github.com/dlock/dlock/testkit/etcdtest"
 )
 
 func TestDamagedPeriod(t *testing.T) {

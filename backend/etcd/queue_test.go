@@ -16,12 +16,12 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/contend"
+	"github.com/dlock/dlock/backend/request/contend"
+	"github.com/dlock/dlock/backend/request/httpclient"
+	"github.com/dlock/dlock/backend/request/retry"
 	"github.com/dlock/dlock/internal/boottime"
-	"github.com/dlock/dlock/internal/boottime/virtualtime"
-	"github.com/dlock/dlock/internal/httpclient"
-	"github.com/dlock/dlock/internal/retry"
 	"github.com/dlock/dlock/renew"
+	"github.com/dlock/dlock/testkit/virtualtime"
 )
 
 // These tests cover the request queue of all HTTP services in virtual time. They use etcd, since it can also have several servers.

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/backend/request/retry"
 	"github.com/dlock/dlock/internal/boottime"
-	"github.com/dlock/dlock/internal/retry"
 )
 
 // errAgain means that a renewal has not extended the lease yet, and must read the entry again.

@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/backendtest"
-	"github.com/dlock/dlock/backend/backendtest/etcdtest"
-	"github.com/dlock/dlock/backend/backendtest/relay"
 	"github.com/dlock/dlock/backend/etcd"
+	"github.com/dlock/dlock/testkit/backendtest"
+	"github.com/dlock/dlock/testkit/etcdtest"
+	"github.com/dlock/dlock/testkit/relay"
 )
 
 // open opens the service of a URL, and closes it after the test.

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/backendtest"
-	"github.com/dlock/dlock/backend/backendtest/etcdtest"
-	"github.com/dlock/dlock/backend/backendtest/relay"
+	"github.com/dlock/dlock/testkit/backendtest"
+	"github.com/dlock/dlock/testkit/etcdtest"
+	"github.com/dlock/dlock/testkit/relay"
 )
 
 // Each server takes longer than its share of the first attempt, which is the only one without a wait.

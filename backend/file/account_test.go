@@ -9,7 +9,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/dlock/dlock/internal/integration"
+	"github.com/dlock/dlock/testkit/integration"
 )
 
 // stickyDir returns a directory like /var/tmp.

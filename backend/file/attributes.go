@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/record"
+	"github.com/dlock/dlock/backend/rules/record"
 )
 
 // attribute is a named value after the fixed fields of a record or a waiter. New fields are stored this way, since

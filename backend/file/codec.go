@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/record"
+	"github.com/dlock/dlock/backend/rules/record"
 )
 
 // codec writes or reads a list of fields as text: quoted strings and numbers, each followed by a space.

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/backendtest"
+	"github.com/dlock/dlock/testkit/backendtest"
 )
 
 func mustPath(t *testing.T, path string) *Path {

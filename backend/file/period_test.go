@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/backendtest"
+	"github.com/dlock/dlock/testkit/backendtest"
 )
 
 func TestDamagedPeriod(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/internal/retry"
+	"github.com/dlock/dlock/backend/request/retry"
 )
 
 // replacedPoll is how often a holder checks that its lock file still has its name. Otherwise another job can lock the

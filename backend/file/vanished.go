@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/contend"
-	"github.com/dlock/dlock/internal/retry"
+	"github.com/dlock/dlock/backend/request/contend"
+	"github.com/dlock/dlock/backend/request/retry"
 )
 
 // memory is what a waiter has seen of the holders. If somebody removes the files of the lock, or restores older ones,

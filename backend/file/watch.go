@@ -9,7 +9,7 @@ import (
 	"github.com/fsnotify/fsnotify"
 	"golang.org/x/sys/unix"
 
-	"github.com/dlock/dlock/backend/record"
+	"github.com/dlock/dlock/backend/rules/record"
 )
 
 // watch reports that the record of a lock was replaced. addFile and follow add further events.

@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/dlock/dlock/backend/backendtest"
-	"github.com/dlock/dlock/backend/record"
+	"github.com/dlock/dlock/backend/rules/record"
+	"github.com/dlock/dlock/testkit/backendtest"
 )
 
 func TestHoldersLeaveWatchesToOthers(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/backendtest"
+	"github.com/dlock/dlock/testkit/backendtest"
 )
 
 // imitate starts a server, and writes a kubeconfig for it. It returns the locks there, and the URL of the server.

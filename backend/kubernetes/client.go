@@ -16,9 +16,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dlock/dlock/backend/record"
-	"github.com/dlock/dlock/internal/httpclient"
-	"github.com/dlock/dlock/internal/inflight"
+	"github.com/dlock/dlock/backend/request/httpclient"
+	"github.com/dlock/dlock/backend/request/inflight"
+	"github.com/dlock/dlock/backend/rules/record"
 	"github.com/dlock/dlock/internal/limited"
 )
 

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/record"
-	"github.com/dlock/dlock/internal/retry"
+	"github.com/dlock/dlock/backend/request/retry"
+	"github.com/dlock/dlock/backend/rules/record"
 )
 
 // dateMargin is how much two clients may disagree about the clock of one server, see record.HTTPTime.

@@ -13,11 +13,11 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/record"
+	"github.com/dlock/dlock/backend/request/httpclient"
+	"github.com/dlock/dlock/backend/request/retry"
+	"github.com/dlock/dlock/backend/rules/record"
 	"github.com/dlock/dlock/internal/boottime"
-	"github.com/dlock/dlock/internal/httpclient"
 	"github.com/dlock/dlock/internal/limited"
-	"github.com/dlock/dlock/internal/retry"
 )
 
 // path returns the path of a Lease, or that of all Leases.

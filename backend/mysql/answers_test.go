@@ -12,7 +12,7 @@ import (
 	"github.com/go-sql-driver/mysql"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/backendtest/daemon"
+	"github.com/dlock/dlock/testkit/daemon"
 )
 
 // TestSilentServer checks that a request ends in time if the server does not answer.

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/backendtest/mysqltest"
+	"github.com/dlock/dlock/testkit/mysqltest"
 )
 
 // numbered returns the names 1 to n.

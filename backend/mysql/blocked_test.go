@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dlock/dlock/backend/backendtest"
-	"github.com/dlock/dlock/backend/backendtest/mysqltest"
+	"github.com/dlock/dlock/testkit/backendtest"
+	"github.com/dlock/dlock/testkit/mysqltest"
 )
 
 // A server never blocks 127.0.0.1. But for any other host, it would count each aborted connection whose address it has learned.

@@ -13,9 +13,9 @@ import (
 	"testing"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/backendtest"
-	"github.com/dlock/dlock/backend/backendtest/daemon"
-	"github.com/dlock/dlock/backend/backendtest/mysqltest"
+	"github.com/dlock/dlock/testkit/backendtest"
+	"github.com/dlock/dlock/testkit/daemon"
+	"github.com/dlock/dlock/testkit/mysqltest"
 )
 
 // ask returns the last column of a query with one row, as the connection for a URL sees it.

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/backendtest"
-	"github.com/dlock/dlock/backend/backendtest/relay"
+	"github.com/dlock/dlock/testkit/backendtest"
+	"github.com/dlock/dlock/testkit/relay"
 )
 
 // handshakePart is a place in a client's TLS handshake: an offset from the beginning of a record.

@@ -12,11 +12,11 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/backendtest"
-	"github.com/dlock/dlock/backend/backendtest/mysqltest"
-	"github.com/dlock/dlock/backend/backendtest/relay"
 	"github.com/dlock/dlock/internal/boottime"
 	"github.com/dlock/dlock/renew"
+	"github.com/dlock/dlock/testkit/backendtest"
+	"github.com/dlock/dlock/testkit/mysqltest"
+	"github.com/dlock/dlock/testkit/relay"
 )
 
 // site is a server, and locks that are held through a relay.

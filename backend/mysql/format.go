@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/record"
+	"github.com/dlock/dlock/backend/rules/record"
 )
 
 // knownFormat is a condition for statements that change a row without reading it. It is false if a later release may

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/backendtest"
-	"github.com/dlock/dlock/backend/record"
+	"github.com/dlock/dlock/backend/rules/record"
+	"github.com/dlock/dlock/testkit/backendtest"
 )
 
 func FuzzParseURL(f *testing.F) {

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/backendtest"
-	"github.com/dlock/dlock/backend/backendtest/mysqltest"
 	"github.com/dlock/dlock/internal/boottime"
 	"github.com/dlock/dlock/renew"
+	"github.com/dlock/dlock/testkit/backendtest"
+	"github.com/dlock/dlock/testkit/mysqltest"
 )
 
 // use returns the Backend for a URL, and closes it at the end of the test.

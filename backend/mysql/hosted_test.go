@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/backendtest"
-	"github.com/dlock/dlock/backend/backendtest/mysqltest"
-	"github.com/dlock/dlock/backend/backendtest/relay"
-	"github.com/dlock/dlock/backend/internal/testhelp/replicatest"
 	"github.com/dlock/dlock/internal/passwd"
+	"github.com/dlock/dlock/testkit/backendtest"
+	"github.com/dlock/dlock/testkit/mysqltest"
+	"github.com/dlock/dlock/testkit/relay"
+	"github.com/dlock/dlock/testkit/replicatest"
 )
 
 func TestLoginNameIsTheDefaultUser(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/internal/retry"
+	"github.com/dlock/dlock/backend/request/retry"
 )
 
 // An ID may mean another client's connection: on another server after a failover, behind a proxy that has its own IDs, and on

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/backendtest"
-	"github.com/dlock/dlock/backend/backendtest/mysqltest"
+	"github.com/dlock/dlock/testkit/backendtest"
+	"github.com/dlock/dlock/testkit/mysqltest"
 )
 
 // pessimisticJob is a holder in the application's database, with the rights that the manual grants. Each has a server of its

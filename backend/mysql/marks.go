@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dlock/dlock/backend/request/retry"
 	"github.com/dlock/dlock/internal/boottime"
-	"github.com/dlock/dlock/internal/retry"
 )
 
 const (

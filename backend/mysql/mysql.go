@@ -28,8 +28,8 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/internal/pending"
 	"github.com/dlock/dlock/backend/internal/sqlcommon"
+	"github.com/dlock/dlock/backend/request/pending"
 	"github.com/dlock/dlock/internal/boottime"
 )
 

@@ -5,9 +5,9 @@ package mysql
 import (
 	"testing"
 
-	"github.com/dlock/dlock/backend/backendtest"
-	"github.com/dlock/dlock/backend/backendtest/mysqltest"
-	"github.com/dlock/dlock/backend/backendtest/relay"
+	"github.com/dlock/dlock/testkit/backendtest"
+	"github.com/dlock/dlock/testkit/mysqltest"
+	"github.com/dlock/dlock/testkit/relay"
 )
 
 // withoutProcessTable returns the URL of a server that seems to have removed information_schema.PROCESSLIST, as MySQL plans to.

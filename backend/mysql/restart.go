@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/dlock/dlock/backend/contend"
+	"github.com/dlock/dlock/backend/request/contend"
 )
 
 // restart is what a waiter knows about a restart of the server. The server may have come back with a backup from the time

@@ -4,8 +4,8 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/dlock/dlock/backend/backendtest"
-	"github.com/dlock/dlock/backend/backendtest/mysqltest"
+	"github.com/dlock/dlock/testkit/backendtest"
+	"github.com/dlock/dlock/testkit/mysqltest"
 )
 
 // TestNoUpdateIsLost checks that a client cannot overwrite a change that it has not read.

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/backend/request/retry"
 	"github.com/dlock/dlock/internal/boottime"
-	"github.com/dlock/dlock/internal/retry"
 )
 
 // session is one connection, which one goroutine uses at a time. It never reconnects, since the

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/dlock/dlock/backend/record"
+	"github.com/dlock/dlock/backend/rules/record"
 )
 
 // takeFreeRow takes a row that is missing or free in one statement, and returns it. It returns nil if the row, the queue

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/backendtest"
-	"github.com/dlock/dlock/backend/backendtest/postgrestest"
 	"github.com/dlock/dlock/backend/file"
+	"github.com/dlock/dlock/testkit/backendtest"
+	"github.com/dlock/dlock/testkit/postgrestest"
 )
 
 // BenchmarkHandOver measures the time from one holder to the next. It must hardly grow with the length of the

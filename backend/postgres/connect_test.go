@@ -11,9 +11,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dlock/dlock/backend/backendtest"
-	"github.com/dlock/dlock/backend/backendtest/daemon"
-	"github.com/dlock/dlock/backend/backendtest/postgrestest"
+	"github.com/dlock/dlock/testkit/backendtest"
+	"github.com/dlock/dlock/testkit/daemon"
+	"github.com/dlock/dlock/testkit/postgrestest"
 )
 
 // TestEnvironment takes everything from PGHOST and its relatives, ~/.pgpass and a service file, as psql does.

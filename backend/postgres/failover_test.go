@@ -14,11 +14,11 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/backendtest"
-	"github.com/dlock/dlock/backend/backendtest/daemon"
-	"github.com/dlock/dlock/backend/backendtest/postgrestest"
-	"github.com/dlock/dlock/backend/internal/testhelp/replicatest"
 	"github.com/dlock/dlock/internal/boottime"
+	"github.com/dlock/dlock/testkit/backendtest"
+	"github.com/dlock/dlock/testkit/daemon"
+	"github.com/dlock/dlock/testkit/postgrestest"
+	"github.com/dlock/dlock/testkit/replicatest"
 )
 
 // TestFormerPrimaryBootsAgain names both servers, and both accept writes.

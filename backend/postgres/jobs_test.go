@@ -12,11 +12,11 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/backendtest"
-	"github.com/dlock/dlock/backend/backendtest/daemon"
-	"github.com/dlock/dlock/backend/backendtest/postgrestest"
 	"github.com/dlock/dlock/internal/boottime"
 	"github.com/dlock/dlock/internal/limited"
+	"github.com/dlock/dlock/testkit/backendtest"
+	"github.com/dlock/dlock/testkit/daemon"
+	"github.com/dlock/dlock/testkit/postgrestest"
 )
 
 // TestVersionsRestore runs pg_restore --clean while one client holds a lock and another one waits.

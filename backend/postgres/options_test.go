@@ -3,7 +3,7 @@ package postgres
 import (
 	"testing"
 
-	"github.com/dlock/dlock/backend/backendtest"
+	"github.com/dlock/dlock/testkit/backendtest"
 )
 
 func FuzzParseURL(f *testing.F) {

@@ -5,7 +5,7 @@ package postgres
 import (
 	"testing"
 
-	"github.com/dlock/dlock/backend/backendtest/postgrestest"
+	"github.com/dlock/dlock/testkit/postgrestest"
 )
 
 // Pgpool-II sends a statement to the primary if it begins with a comment.

@@ -13,8 +13,8 @@ import (
 	"github.com/lib/pq"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/backend/request/retry"
 	"github.com/dlock/dlock/internal/boottime"
-	"github.com/dlock/dlock/internal/retry"
 )
 
 // hostLimit is how long dlock waits for the other servers after one has answered as a primary.

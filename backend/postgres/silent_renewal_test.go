@@ -8,10 +8,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dlock/dlock/backend/backendtest"
-	"github.com/dlock/dlock/backend/backendtest/postgrestest"
-	"github.com/dlock/dlock/backend/backendtest/relay"
-	"github.com/dlock/dlock/internal/retry"
+	"github.com/dlock/dlock/backend/request/retry"
+	"github.com/dlock/dlock/testkit/backendtest"
+	"github.com/dlock/dlock/testkit/postgrestest"
+	"github.com/dlock/dlock/testkit/relay"
 )
 
 // Once a renewal hangs, the other open connections are probably dead too, so the next renewal waits for a slow login.

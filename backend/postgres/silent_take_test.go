@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/backendtest"
-	"github.com/dlock/dlock/backend/backendtest/postgrestest"
+	"github.com/dlock/dlock/testkit/backendtest"
+	"github.com/dlock/dlock/testkit/postgrestest"
 )
 
 func TestSilentTakeLeavesNoLock(t *testing.T) {

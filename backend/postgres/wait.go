@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dlock/dlock/backend/record"
-	"github.com/dlock/dlock/internal/retry"
+	"github.com/dlock/dlock/backend/request/retry"
+	"github.com/dlock/dlock/backend/rules/record"
 )
 
 // Pause returns how often the first waiter looks at the lock.

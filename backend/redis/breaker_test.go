@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dlock/dlock/internal/boottime/virtualtime"
+	"github.com/dlock/dlock/testkit/virtualtime"
 )
 
 func TestProbeIsOnlyFakedRightAfterAFailure(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend/internal/rediscommon"
-	"github.com/dlock/dlock/internal/dial"
-	"github.com/dlock/dlock/internal/retry"
+	"github.com/dlock/dlock/backend/request/dial"
+	"github.com/dlock/dlock/backend/request/retry"
 )
 
 // keepAlive finds a dead connection of a waiter within 45 seconds.

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/backendtest"
-	"github.com/dlock/dlock/backend/backendtest/redistest"
-	"github.com/dlock/dlock/backend/backendtest/relay"
+	"github.com/dlock/dlock/testkit/backendtest"
+	"github.com/dlock/dlock/testkit/redistest"
+	"github.com/dlock/dlock/testkit/relay"
 )
 
 // TestPlannedFailover takes locks all through a SENTINEL FAILOVER on a sentinel that the URL does not name. The old master

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dlock/dlock/backend/backendtest"
-	"github.com/dlock/dlock/backend/backendtest/daemon"
-	"github.com/dlock/dlock/backend/backendtest/redistest"
+	"github.com/dlock/dlock/testkit/backendtest"
+	"github.com/dlock/dlock/testkit/daemon"
+	"github.com/dlock/dlock/testkit/redistest"
 )
 
 func TestFullClusterNodeNamesTheRemedy(t *testing.T) {

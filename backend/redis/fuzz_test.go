@@ -10,7 +10,7 @@ import (
 	"unicode"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/backendtest"
+	"github.com/dlock/dlock/testkit/backendtest"
 )
 
 func FuzzParseURL(f *testing.F) {

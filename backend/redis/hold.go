@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/backend/internal/rediscommon"
+	"github.com/dlock/dlock/backend/request/contend"
 )
 
 // hold is an acquired lock.

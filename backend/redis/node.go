@@ -10,7 +10,7 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/internal/rediscommon"
-	"github.com/dlock/dlock/internal/retry"
+	"github.com/dlock/dlock/backend/request/retry"
 )
 
 // Node is one Redis server, for the services that use plain commands or scripts of their own. Errors

@@ -57,5 +57,5 @@ func (b *Backend) pipe(ctx context.Context, node redis.Cmdable, eval func(redis.
 }
 
 // replicaLimit is the time that replicas have to acknowledge a write. The server is silent during WAIT, so this must stay well
-// below an attempt's timeout in internal/retry, or missing replicas would look like a server that doesn't answer.
+// below an attempt's timeout in backend/request/retry, or missing replicas would look like a server that doesn't answer.
 const replicaLimit = 500 * time.Millisecond

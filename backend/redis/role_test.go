@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/backendtest/redistest"
+	"github.com/dlock/dlock/testkit/redistest"
 )
 
 func TestVersionsWritableReplica(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend/internal/rediscommon"
-	"github.com/dlock/dlock/internal/retry"
+	"github.com/dlock/dlock/backend/request/retry"
 )
 
 const (

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/backendtest"
-	"github.com/dlock/dlock/backend/backendtest/redistest"
+	"github.com/dlock/dlock/testkit/backendtest"
+	"github.com/dlock/dlock/testkit/redistest"
 )
 
 // TestLostGrantIsNoLossOfData lets a waiter miss the answer that grants the lock, and ask again after that lease.

@@ -8,8 +8,8 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/internal/rediscommon"
+	"github.com/dlock/dlock/backend/request/retry"
 	"github.com/dlock/dlock/internal/debuglog"
-	"github.com/dlock/dlock/internal/retry"
 )
 
 // How long the other servers may be silent after a majority has answered. See waitForMinority for a slow majority.

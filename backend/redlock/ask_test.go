@@ -12,7 +12,7 @@ import (
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/internal/rediscommon"
 	"github.com/dlock/dlock/backend/redis"
-	"github.com/dlock/dlock/internal/retry"
+	"github.com/dlock/dlock/backend/request/retry"
 )
 
 // lastHost gives each server a new address, about which package retry has learned nothing.

@@ -6,9 +6,9 @@ import (
 	"testing"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/backendtest"
-	"github.com/dlock/dlock/backend/backendtest/redistest"
-	"github.com/dlock/dlock/internal/integration"
+	"github.com/dlock/dlock/testkit/backendtest"
+	"github.com/dlock/dlock/testkit/integration"
+	"github.com/dlock/dlock/testkit/redistest"
 )
 
 // servers are independent servers that form one lock service.

@@ -14,11 +14,11 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/backendtest"
-	"github.com/dlock/dlock/backend/backendtest/daemon"
-	"github.com/dlock/dlock/backend/backendtest/redistest"
-	"github.com/dlock/dlock/backend/backendtest/relay"
 	"github.com/dlock/dlock/internal/boottime"
+	"github.com/dlock/dlock/testkit/backendtest"
+	"github.com/dlock/dlock/testkit/daemon"
+	"github.com/dlock/dlock/testkit/redistest"
+	"github.com/dlock/dlock/testkit/relay"
 )
 
 // use opens the service until the test ends.

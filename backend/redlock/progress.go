@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/internal/retry"
+	"github.com/dlock/dlock/backend/request/retry"
 )
 
 // progress lets the timeouts of an operation see several servers as one, which answers whenever enough of them have. So the

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dlock/dlock/backend/backendtest"
+	"github.com/dlock/dlock/testkit/backendtest"
 )
 
 // TestHolder: the servers do not answer at the same moment, and some do not answer at all.

@@ -7,8 +7,8 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/internal/rediscommon"
-	"github.com/dlock/dlock/backend/record"
 	"github.com/dlock/dlock/backend/redis"
+	"github.com/dlock/dlock/backend/rules/record"
 )
 
 // outcome is the beginning of every reply. The status decides which of the other fields is set.

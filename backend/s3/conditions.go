@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/internal/httpclient"
+	"github.com/dlock/dlock/backend/request/httpclient"
 )
 
 // conditions is what this process has found out about the conditional writes of the store. Some stores ignore the

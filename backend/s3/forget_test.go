@@ -12,8 +12,8 @@ import (
 	"testing"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/backendtest"
-	"github.com/dlock/dlock/backend/backendtest/s3test"
+	"github.com/dlock/dlock/testkit/backendtest"
+	"github.com/dlock/dlock/testkit/s3test"
 )
 
 // putUsedLock stores a free lock whose last run is so old that Forget may delete its object.

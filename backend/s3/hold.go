@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/internal/inflight"
+	"github.com/dlock/dlock/backend/request/inflight"
 )
 
 // hold wraps a hold from package record, so that repeated renewals on a slow store don't pile up in the limiter's queue.

@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/backendtest"
-	"github.com/dlock/dlock/internal/httpclient"
+	"github.com/dlock/dlock/backend/request/httpclient"
+	"github.com/dlock/dlock/testkit/backendtest"
 )
 
 // hosted returns a Backend whose requests, to whatever host, reach a store on this machine. Each goes to front first, which

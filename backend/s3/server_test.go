@@ -19,12 +19,12 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/backendtest"
-	"github.com/dlock/dlock/backend/backendtest/daemon"
-	"github.com/dlock/dlock/backend/backendtest/relay"
-	"github.com/dlock/dlock/backend/backendtest/s3test"
 	"github.com/dlock/dlock/internal/boottime"
-	"github.com/dlock/dlock/internal/integration"
+	"github.com/dlock/dlock/testkit/backendtest"
+	"github.com/dlock/dlock/testkit/daemon"
+	"github.com/dlock/dlock/testkit/integration"
+	"github.com/dlock/dlock/testkit/relay"
+	"github.com/dlock/dlock/testkit/s3test"
 )
 
 // TestFaults lets a waiter get the lock after each fault of the server or of the network.

@@ -16,8 +16,8 @@ import (
 	"testing"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/internal/workdir"
+	"github.com/dlock/dlock/testkit/backendtest"
 )
 
 // TestMain keeps the tests' requests away from Amazon.

@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/dlock/dlock/internal/retry"
+	"github.com/dlock/dlock/backend/request/retry"
 )
 
 const (

@@ -12,9 +12,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dlock/dlock/backend/backendtest"
-	"github.com/dlock/dlock/backend/backendtest/s3test"
-	"github.com/dlock/dlock/internal/integration"
+	"github.com/dlock/dlock/testkit/backendtest"
+	"github.com/dlock/dlock/testkit/integration"
+	"github.com/dlock/dlock/testkit/s3test"
 )
 
 // A proxy ends TLS in front of a real store, which checks the signatures.

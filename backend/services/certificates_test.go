@@ -12,8 +12,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dlock/dlock/backend/backendtest"
-	"github.com/dlock/dlock/backend/backendtest/daemon"
+	"github.com/dlock/dlock/testkit/backendtest"
+	"github.com/dlock/dlock/testkit/daemon"
 )
 
 // A Go program has no Settings.Reread. MySQL, whose protocol negotiates TLS, has TestCertificateChanges.

@@ -9,12 +9,12 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/backendtest"
-	"github.com/dlock/dlock/backend/backendtest/etcdtest"
-	"github.com/dlock/dlock/backend/backendtest/postgrestest"
-	"github.com/dlock/dlock/backend/backendtest/redistest"
-	"github.com/dlock/dlock/backend/backendtest/zktest"
 	"github.com/dlock/dlock/renew"
+	"github.com/dlock/dlock/testkit/backendtest"
+	"github.com/dlock/dlock/testkit/etcdtest"
+	"github.com/dlock/dlock/testkit/postgrestest"
+	"github.com/dlock/dlock/testkit/redistest"
+	"github.com/dlock/dlock/testkit/zktest"
 )
 
 // Each address in the URL falls silent in turn. Two addresses of one server stand for two members of a cluster.

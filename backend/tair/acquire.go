@@ -12,12 +12,12 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/backend/internal/rediscommon"
-	"github.com/dlock/dlock/backend/record"
 	"github.com/dlock/dlock/backend/redis"
+	"github.com/dlock/dlock/backend/request/contend"
+	"github.com/dlock/dlock/backend/request/retry"
+	"github.com/dlock/dlock/backend/rules/record"
 	"github.com/dlock/dlock/internal/boottime"
-	"github.com/dlock/dlock/internal/retry"
 )
 
 const (

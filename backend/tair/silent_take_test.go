@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/backendtest"
-	"github.com/dlock/dlock/backend/backendtest/tairtest"
+	"github.com/dlock/dlock/testkit/backendtest"
+	"github.com/dlock/dlock/testkit/tairtest"
 )
 
 // On Tair, the silent request is the one that writes the record. Nothing can stop a late SET NX.

@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/contend"
+	"github.com/dlock/dlock/backend/request/contend"
 )
 
 // Acquire takes the lock, and waits in its queue if it is busy.

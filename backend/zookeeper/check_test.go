@@ -11,9 +11,9 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/backendtest"
-	"github.com/dlock/dlock/backend/backendtest/relay"
-	"github.com/dlock/dlock/backend/backendtest/zktest"
+	"github.com/dlock/dlock/testkit/backendtest"
+	"github.com/dlock/dlock/testkit/relay"
+	"github.com/dlock/dlock/testkit/zktest"
 )
 
 func TestCheckOfOneServer(t *testing.T) {

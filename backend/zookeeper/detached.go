@@ -9,9 +9,9 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/backend/internal/queued"
-	"github.com/dlock/dlock/backend/queue"
+	"github.com/dlock/dlock/backend/request/contend"
+	"github.com/dlock/dlock/backend/rules/queue"
 	"github.com/dlock/dlock/internal/boottime"
 )
 

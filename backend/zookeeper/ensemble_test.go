@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/backendtest"
-	"github.com/dlock/dlock/backend/backendtest/zktest"
 	"github.com/dlock/dlock/internal/boottime"
-	"github.com/dlock/dlock/internal/integration"
 	"github.com/dlock/dlock/renew"
+	"github.com/dlock/dlock/testkit/backendtest"
+	"github.com/dlock/dlock/testkit/integration"
+	"github.com/dlock/dlock/testkit/zktest"
 )
 
 // keep renews a lock as dlock run does.

@@ -12,7 +12,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/queue"
+	"github.com/dlock/dlock/backend/rules/queue"
 )
 
 // entry is one entry in the queue of a lock: a holder or a waiter. The names of its nodes say

@@ -11,8 +11,8 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/backendtest"
-	"github.com/dlock/dlock/backend/queue"
+	"github.com/dlock/dlock/backend/rules/queue"
+	"github.com/dlock/dlock/testkit/backendtest"
 )
 
 func FuzzParseURL(f *testing.F) {

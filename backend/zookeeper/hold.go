@@ -11,8 +11,8 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/contend"
-	"github.com/dlock/dlock/backend/record"
+	"github.com/dlock/dlock/backend/request/contend"
+	"github.com/dlock/dlock/backend/rules/record"
 )
 
 // hold is a lock that lasts as long as its session.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/internal/queued"
-	"github.com/dlock/dlock/backend/record"
+	"github.com/dlock/dlock/backend/rules/record"
 )
 
 // A lock remembers its runs in persistent nodes outside of its own node, since Curator counts all children of

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/backendtest"
-	"github.com/dlock/dlock/backend/backendtest/zktest"
+	"github.com/dlock/dlock/testkit/backendtest"
+	"github.com/dlock/dlock/testkit/zktest"
 )
 
 // TestEntryThatOthersOvertake lets others take both slots while a waiter joins that has seen a free lock. One more

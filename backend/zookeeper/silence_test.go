@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/backendtest"
-	"github.com/dlock/dlock/backend/backendtest/relay"
-	"github.com/dlock/dlock/backend/backendtest/zktest"
-	"github.com/dlock/dlock/internal/integration"
+	"github.com/dlock/dlock/testkit/backendtest"
+	"github.com/dlock/dlock/testkit/integration"
+	"github.com/dlock/dlock/testkit/relay"
+	"github.com/dlock/dlock/testkit/zktest"
 )
 
 // longTTL makes the client library stay with a silent server for 40 s.

@@ -13,11 +13,11 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/backendtest"
-	"github.com/dlock/dlock/backend/backendtest/relay"
-	"github.com/dlock/dlock/backend/backendtest/zktest"
 	"github.com/dlock/dlock/backend/zookeeper"
 	"github.com/dlock/dlock/internal/boottime"
+	"github.com/dlock/dlock/testkit/backendtest"
+	"github.com/dlock/dlock/testkit/relay"
+	"github.com/dlock/dlock/testkit/zktest"
 )
 
 func get(t *testing.T, c *zk.Conn, path string) string {

@@ -9,9 +9,9 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/contend"
 	"github.com/dlock/dlock/backend/internal/queued"
-	"github.com/dlock/dlock/backend/record"
+	"github.com/dlock/dlock/backend/request/contend"
+	"github.com/dlock/dlock/backend/rules/record"
 )
 
 // start describes the request that has made our entry a holder, or may have done so. It is zero without one.

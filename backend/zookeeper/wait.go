@@ -6,7 +6,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
-	"github.com/dlock/dlock/backend/queue"
+	"github.com/dlock/dlock/backend/rules/queue"
 )
 
 // watch watches the entries that our entry waits for.

@@ -10,7 +10,7 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/queue"
+	"github.com/dlock/dlock/backend/rules/queue"
 	"github.com/dlock/dlock/internal/boottime"
 )
 

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dlock/dlock/backend/request/retry"
 	"github.com/dlock/dlock/internal/boottime"
-	"github.com/dlock/dlock/internal/retry"
 )
 
 // frame returns a frame of the server with more bytes after the first 16.

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/backendtest"
-	"github.com/dlock/dlock/backend/backendtest/zktest"
+	"github.com/dlock/dlock/testkit/backendtest"
+	"github.com/dlock/dlock/testkit/zktest"
 )
 
 // Each request has its own goroutine, so a canceled join can reach the server after the withdrawal has read the queue.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/internal/boottime"
-	"github.com/dlock/dlock/internal/boottime/virtualtime"
+	"github.com/dlock/dlock/testkit/virtualtime"
 )
 
 // logOf returns what events logs.

@@ -8,7 +8,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
 
-	"github.com/dlock/dlock/backend/backendtest/etcdtest"
+	"github.com/dlock/dlock/testkit/etcdtest"
 )
 
 // BenchmarkEtcdTurns compares package lock with etcd's own mutex, while ten goroutines take turns holding one lock.

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/dlock/dlock/backend/backendtest/relay"
+	"github.com/dlock/dlock/testkit/relay"
 )
 
 // fault is what happens at one request. Except with SIGTERM or a slow server, its connection passes nothing after that.

@@ -5,7 +5,7 @@ package upgrade
 import (
 	"testing"
 
-	"github.com/dlock/dlock/backend/backendtest/consultest"
+	"github.com/dlock/dlock/testkit/consultest"
 )
 
 // TestConsulNodeBesideLatestRelease lets a host with node= share locks with the latest release without it.

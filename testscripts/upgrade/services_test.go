@@ -4,7 +4,7 @@ import (
 	"runtime"
 	"testing"
 
-	"github.com/dlock/dlock/internal/integration"
+	"github.com/dlock/dlock/testkit/integration"
 )
 
 // store is a running lock service, whose data the tests read and write without dlock. It has numbered places,

@@ -11,8 +11,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/internal/boottime"
+	"github.com/dlock/dlock/testkit/backendtest"
 )
 
 // files is a directory with a subdirectory for each place.

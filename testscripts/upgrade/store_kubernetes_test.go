@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"testing"
 
-	"github.com/dlock/dlock/backend/backendtest/k8stest"
+	"github.com/dlock/dlock/testkit/k8stest"
 )
 
 func init() {

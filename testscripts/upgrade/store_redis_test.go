@@ -10,8 +10,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/dlock/dlock/backend/backendtest/redistest"
-	"github.com/dlock/dlock/backend/backendtest/tairtest"
+	"github.com/dlock/dlock/testkit/redistest"
+	"github.com/dlock/dlock/testkit/tairtest"
 )
 
 // redisServers has a database for each place.

@@ -12,7 +12,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 
-	"github.com/dlock/dlock/backend/backendtest/s3test"
+	"github.com/dlock/dlock/testkit/s3test"
 )
 
 type bucket struct{ *s3test.Server }

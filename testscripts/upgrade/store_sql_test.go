@@ -9,9 +9,9 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"github.com/dlock/dlock/backend/backendtest/daemon"
-	"github.com/dlock/dlock/backend/backendtest/mysqltest"
-	"github.com/dlock/dlock/backend/backendtest/postgrestest"
+	"github.com/dlock/dlock/testkit/daemon"
+	"github.com/dlock/dlock/testkit/mysqltest"
+	"github.com/dlock/dlock/testkit/postgrestest"
 )
 
 // placeName returns the name of a place's database or prefix.

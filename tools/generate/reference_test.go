@@ -13,7 +13,7 @@ import (
 
 	"github.com/dlock/dlock/backend/services"
 	"github.com/dlock/dlock/cmd"
-	_ "github.com/dlock/dlock/internal/integration" // hides the user's settings
+	_ "github.com/dlock/dlock/testkit/integration" // hides the user's settings
 )
 
 // TestReferenceIsComplete looks in the reference for each flag, scheme, variable and JSON field of the source code.
@@ -32,11 +32,11 @@ func TestReferenceIsComplete(t *testing.T) {
 		want("scheme", name, page)
 	}
 	variable := `(?:Getenv\("|LookupEnv\("|env\(")([A-Z_0-9]+)"|"((?:DLOCK_|AWS_|PG)[A-Z_0-9]*[A-Z0-9])["=]`
-	for name := range inSource(t, variable, "cmd", "internal", "backend", "runner", "lock") {
+	for name := range inSource(t, variable, "cmd", "internal", "backend", "runner", "lock", "engine", "renew") {
 		want("variable", name, page)
 	}
 	printed, _ := fs.Glob(os.DirFS(top), "cmd/*.go")
-	printed = append(printed, "bench", "cmd/internal/show", "cmd/internal/job", "cmd/internal/ui", "backend/check.go")
+	printed = append(printed, "cmd/internal/bench", "cmd/internal/show", "cmd/internal/job", "cmd/internal/ui", "backend/check.go")
 	for name := range inSource(t, `json:"(\w+)`, printed...) {
 		want("JSON field", name, page)
 	}
@@ -118,15 +118,12 @@ func TestReferenceListsFlagsAsTheHelpDoes(t *testing.T) {
 	}
 }
 
-// forTests matches the paths of tests and their helpers.
-var forTests = regexp.MustCompile(`_test\.go$|test/|/testhelp/|^internal/integration/`)
-
 // inSource returns what the groups of a pattern match in the Go files below roots, without those for tests.
 func inSource(t *testing.T, pattern string, roots ...string) map[string]bool {
 	found, expression := map[string]bool{}, regexp.MustCompile(pattern)
 	for _, root := range roots {
 		err := fs.WalkDir(os.DirFS(top), root, func(path string, _ fs.DirEntry, err error) error {
-			if strings.HasSuffix(path, ".go") && !forTests.MatchString(path) {
+			if strings.HasSuffix(path, ".go") && !strings.HasSuffix(path, "_test.go") {
 				for _, m := range expression.FindAllStringSubmatch(readText(t, path), -1) {
 					found[strings.Join(m[1:], "")] = true
 				}

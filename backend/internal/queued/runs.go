@@ -3,8 +3,8 @@ package queued
 import (
 	"time"
 
-	"github.com/dlock/dlock/backend/queue"
-	"github.com/dlock/dlock/backend/record"
+	"github.com/dlock/dlock/backend/rules/queue"
+	"github.com/dlock/dlock/backend/rules/record"
 )
 
 // clockMargin is how far the clocks of two servers may differ in ordinary use.

@@ -14,11 +14,11 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/backendtest"
-	"github.com/dlock/dlock/backend/backendtest/redistest"
-	"github.com/dlock/dlock/backend/backendtest/relay"
-	"github.com/dlock/dlock/backend/backendtest/tairtest"
-	"github.com/dlock/dlock/internal/retry"
+	"github.com/dlock/dlock/backend/request/retry"
+	"github.com/dlock/dlock/testkit/backendtest"
+	"github.com/dlock/dlock/testkit/redistest"
+	"github.com/dlock/dlock/testkit/relay"
+	"github.com/dlock/dlock/testkit/tairtest"
 )
 
 // behindEndpoints puts an endpoint before each server, and between the two a link that may become silent. It returns the

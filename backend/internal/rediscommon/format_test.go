@@ -12,9 +12,9 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/backendtest"
-	"github.com/dlock/dlock/backend/backendtest/redistest"
 	"github.com/dlock/dlock/internal/limited"
+	"github.com/dlock/dlock/testkit/backendtest"
+	"github.com/dlock/dlock/testkit/redistest"
 )
 
 const oldFence = 4_000_000_000_000_000 // ahead of the clock

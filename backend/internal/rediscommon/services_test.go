@@ -9,12 +9,12 @@ import (
 	"github.com/redis/go-redis/v9/logging"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/backendtest"
-	"github.com/dlock/dlock/backend/backendtest/redistest"
-	"github.com/dlock/dlock/backend/backendtest/tairtest"
 	"github.com/dlock/dlock/backend/redis"
 	"github.com/dlock/dlock/backend/redlock"
 	"github.com/dlock/dlock/backend/tair"
+	"github.com/dlock/dlock/testkit/backendtest"
+	"github.com/dlock/dlock/testkit/redistest"
+	"github.com/dlock/dlock/testkit/tairtest"
 )
 
 func TestMain(m *testing.M) {

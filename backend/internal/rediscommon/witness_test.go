@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/backend/internal/rediscommon"
+	"github.com/dlock/dlock/testkit/backendtest"
 )
 
 // waitAfter starts a waiter, and calls change between its first and its second try.

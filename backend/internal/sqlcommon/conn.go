@@ -5,8 +5,8 @@ import (
 	"net"
 	"time"
 
-	"github.com/dlock/dlock/internal/dial"
-	"github.com/dlock/dlock/internal/retry"
+	"github.com/dlock/dlock/backend/request/dial"
+	"github.com/dlock/dlock/backend/request/retry"
 )
 
 // keepAlive detects within 30 seconds that the server's host is gone.

@@ -10,12 +10,12 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/contend"
+	"github.com/dlock/dlock/backend/request/contend"
+	"github.com/dlock/dlock/backend/request/inflight"
+	"github.com/dlock/dlock/backend/request/retry"
 	"github.com/dlock/dlock/internal/boottime"
-	"github.com/dlock/dlock/internal/boottime/virtualtime"
-	"github.com/dlock/dlock/internal/inflight"
-	"github.com/dlock/dlock/internal/retry"
 	"github.com/dlock/dlock/renew"
+	"github.com/dlock/dlock/testkit/virtualtime"
 )
 
 const ttl = 30 * time.Second

@@ -13,13 +13,13 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/backendtest"
-	"github.com/dlock/dlock/backend/backendtest/mysqltest"
-	"github.com/dlock/dlock/backend/backendtest/postgrestest"
-	"github.com/dlock/dlock/backend/internal/testhelp/replicatest"
 	"github.com/dlock/dlock/backend/mysql"
 	"github.com/dlock/dlock/backend/postgres"
-	"github.com/dlock/dlock/internal/integration"
+	"github.com/dlock/dlock/testkit/backendtest"
+	"github.com/dlock/dlock/testkit/integration"
+	"github.com/dlock/dlock/testkit/mysqltest"
+	"github.com/dlock/dlock/testkit/postgrestest"
+	"github.com/dlock/dlock/testkit/replicatest"
 )
 
 func open(t *testing.T, url string) backend.Backend {

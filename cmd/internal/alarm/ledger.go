@@ -5,10 +5,10 @@ import (
 	"encoding/json"
 	"slices"
 
-	"github.com/dlock/dlock/internal/locks/schedule"
+	"github.com/dlock/dlock/engine/schedule"
 )
 
-// Store is a locks.AlarmStore.
+// Store is a engine.AlarmStore.
 type Store interface {
 	Lock(context.Context) (unlock func(), err error)
 	Load(context.Context) (schedule.Alarms, error)

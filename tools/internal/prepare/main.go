@@ -16,7 +16,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/dlock/dlock/internal/integration/programs"
+	"github.com/dlock/dlock/testkit/integration/programs"
 )
 
 func main() {

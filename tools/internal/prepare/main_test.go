@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dlock/dlock/internal/integration"
-	"github.com/dlock/dlock/internal/integration/programs"
+	"github.com/dlock/dlock/testkit/integration"
+	"github.com/dlock/dlock/testkit/integration/programs"
 )
 
 // useHost replaces PATH with a directory that has these programs. Each one notes when it's called.

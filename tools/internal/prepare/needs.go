@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/dlock/dlock/internal/integration/programs"
+	"github.com/dlock/dlock/testkit/integration/programs"
 )
 
 // requirement is a program or file that only works when it's installed.

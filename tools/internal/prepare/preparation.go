@@ -9,9 +9,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/dlock/dlock/internal/integration"
-	"github.com/dlock/dlock/internal/integration/goserver"
-	"github.com/dlock/dlock/internal/integration/programs"
+	"github.com/dlock/dlock/testkit/integration"
+	"github.com/dlock/dlock/testkit/integration/goserver"
+	"github.com/dlock/dlock/testkit/integration/programs"
 )
 
 // preparation gets the programs of a suite, and collects those that it goes without.

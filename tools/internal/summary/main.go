@@ -16,7 +16,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/dlock/dlock/internal/integration"
+	"github.com/dlock/dlock/testkit/integration"
 )
 
 const module = "github.com/dlock/dlock"

@@ -3,7 +3,7 @@ package background
 import (
 	"errors"
 
-	"github.com/dlock/dlock/internal/locks/keeper"
+	"github.com/dlock/dlock/engine/keeper"
 	"github.com/dlock/dlock/internal/proc"
 	"github.com/dlock/dlock/runner"
 )

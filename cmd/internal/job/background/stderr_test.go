@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/internal/proc"
+	"github.com/dlock/dlock/testkit/backendtest"
 )
 
 // After "exec 2> >(tee log)", a killed script keeps its lock until tee has ended.

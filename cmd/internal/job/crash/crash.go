@@ -15,13 +15,13 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/services"
-	"github.com/dlock/dlock/internal/locks"
-	"github.com/dlock/dlock/internal/locks/target"
+	"github.com/dlock/dlock/engine"
+	"github.com/dlock/dlock/engine/target"
 )
 
 // Run contains the locks of a run, and all that is needed to reach their service. It may contain secrets.
 type Run struct {
-	Locks  []locks.Taken
+	Locks  []engine.Taken
 	Target target.Target
 
 	Dir string // for relative paths in Target and Env
@@ -65,7 +65,7 @@ func Decode(in io.Reader) (Run, error) {
 	}
 	for _, l := range v["lock"] {
 		token, name, _ := strings.Cut(l, " ")
-		r.Locks = append(r.Locks, locks.Taken{Name: name, Token: token})
+		r.Locks = append(r.Locks, engine.Taken{Name: name, Token: token})
 	}
 	if r.Target.UnmarshalText([]byte(v.Get("target"))) != nil {
 		return Run{}, errInput
@@ -105,7 +105,7 @@ func (r Run) Free() []error {
 	return errs
 }
 
-func (r Run) freeThrough(service *locks.Service) []error {
+func (r Run) freeThrough(service *engine.Service) []error {
 	defer service.Close()
 	return service.FreeCrashed(context.Background(), r.Locks)
 }

@@ -7,12 +7,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dlock/dlock/internal/locks"
-	"github.com/dlock/dlock/internal/locks/target"
+	"github.com/dlock/dlock/engine"
+	"github.com/dlock/dlock/engine/target"
 )
 
 var example = Run{
-	Locks: []locks.Taken{{Name: "a b&c=%;", Token: "1-2"}, {Name: "ü/x", Token: "3-4"}},
+	Locks: []engine.Taken{{Name: "a b&c=%;", Token: "1-2"}, {Name: "ü/x", Token: "3-4"}},
 	Target: target.Target{
 		Outage: 2 * time.Minute,
 		URL:    "redis://:hunter2%zz;+@host/0?a=b&c", File: "/etc/dlock/backend", NamespaceSet: true,

@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/dlock/dlock/internal/patience"
+	"github.com/dlock/dlock/backend/request/patience"
 )
 
 const (

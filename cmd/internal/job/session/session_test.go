@@ -10,7 +10,7 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/internal/boottime"
-	"github.com/dlock/dlock/internal/held"
+	"github.com/dlock/dlock/renew/held"
 	"github.com/dlock/dlock/runner"
 )
 

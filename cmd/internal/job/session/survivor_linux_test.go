@@ -9,11 +9,11 @@ import (
 	"testing"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/backendtest"
 	"github.com/dlock/dlock/internal/boottime"
-	"github.com/dlock/dlock/internal/held"
-	"github.com/dlock/dlock/internal/integration"
+	"github.com/dlock/dlock/renew/held"
 	"github.com/dlock/dlock/runner"
+	"github.com/dlock/dlock/testkit/backendtest"
+	"github.com/dlock/dlock/testkit/integration"
 )
 
 // watchedHold is a lock that notes its release.

@@ -11,12 +11,12 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/backend/backendtest"
-	"github.com/dlock/dlock/backend/backendtest/memorytest"
-	"github.com/dlock/dlock/backend/contend"
-	"github.com/dlock/dlock/internal/boottime/virtualtime"
-	"github.com/dlock/dlock/internal/httpclient"
-	"github.com/dlock/dlock/internal/retry"
+	"github.com/dlock/dlock/backend/request/contend"
+	"github.com/dlock/dlock/backend/request/httpclient"
+	"github.com/dlock/dlock/backend/request/retry"
+	"github.com/dlock/dlock/testkit/backendtest"
+	"github.com/dlock/dlock/testkit/memorytest"
+	"github.com/dlock/dlock/testkit/virtualtime"
 )
 
 var jobs = Options{TTL: 30 * time.Second}

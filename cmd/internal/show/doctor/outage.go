@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/internal/locks"
+	"github.com/dlock/dlock/engine"
 	"github.com/dlock/dlock/internal/text"
 )
 
@@ -13,10 +13,10 @@ import (
 func checkOutage(limits backend.Limits, ttl time.Duration, granted backend.Lease) backend.Check {
 	const check = "outage"
 	wanted := limits.Outage
-	promised := limits.Survives(ttl, locks.DefaultGrace)
-	survived := min(promised, granted.Paced(wanted).Survives(locks.DefaultGrace))
+	promised := limits.Survives(ttl, engine.DefaultGrace)
+	survived := min(promised, granted.Paced(wanted).Survives(engine.DefaultGrace))
 	found := "jobs survive an outage of up to " + text.Exact(survived) + " with a TTL of " + text.Exact(ttl)
-	needed := limits.TTLFor(wanted, locks.DefaultGrace)
+	needed := limits.TTLFor(wanted, engine.DefaultGrace)
 	switch {
 	case limits.NoDeadline:
 		return backend.Good(check, "jobs have no lease that could end")

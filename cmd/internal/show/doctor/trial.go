@@ -10,10 +10,10 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/internal/held"
-	"github.com/dlock/dlock/internal/locks/owner"
-	"github.com/dlock/dlock/internal/retry"
+	"github.com/dlock/dlock/backend/request/retry"
+	"github.com/dlock/dlock/engine/owner"
 	"github.com/dlock/dlock/internal/text"
+	"github.com/dlock/dlock/renew/held"
 )
 
 // acquireLimit is longer than a working service needs to grant a free lock, also over a slow new connection.

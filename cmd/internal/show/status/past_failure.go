@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
-	"github.com/dlock/dlock/internal/locks/schedule"
+	"github.com/dlock/dlock/engine/schedule"
 )
 
 // PastFailure is the newest failed period of a job, which has either succeeded since or been failing for a while.
