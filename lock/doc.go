@@ -28,9 +28,8 @@
 // The package links the client libraries of all lock services, which are about 50 modules and add about 16 MB to a
 // program. A program that calls only one service's Open, such as redis.Open, keeps less than half of that.
 //
-// The import registers the drivers "mysql" (go-sql-driver/mysql) and "postgres" (lib/pq) with database/sql, even if you
-// lock only files. A program that registers another driver under one of these names panics at its start. Choose another
-// name there, such as "pgx".
+// The import registers the driver "mysql" (go-sql-driver/mysql) with database/sql, even if you lock only files.
+// A program that registers another driver under that name panics at its start.
 //
 // The first wait for a file lock on Linux subscribes to the real-time signal 40, with which the package cancels such waits.
 //

@@ -12,7 +12,6 @@ import (
 	"strings"
 
 	"github.com/jackc/pgpassfile"
-	"github.com/lib/pq"
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/internal/limited"
@@ -92,7 +91,7 @@ func exists(path string) bool {
 
 // passwords returns the passwords to try on a host, at least one. The first is the one that psql would use. If that comes
 // from the environment, it may be the job's own, so the others follow. The error says why the password file was left out.
-func (o Options) passwords(host pq.ConfigMultihost, database string) ([]string, error) {
+func (o Options) passwords(host serverHost, database string) ([]string, error) {
 	given := o.settings["password"]
 	ofJob := given.source == "PGPASSWORD" || given.source != fromURL && !o.settings.has("service")
 	if o.Server.Password != "" && (!ofJob || given.value != o.Server.Password) { // a Go program may have set it
@@ -107,7 +106,7 @@ func (o Options) passwords(host pq.ConfigMultihost, database string) ([]string, 
 }
 
 // storedPassword looks for a password in a file such as ~/.pgpass.
-func storedPassword(path string, host pq.ConfigMultihost, database, user string) (string, error) {
+func storedPassword(path string, host serverHost, database, user string) (string, error) {
 	if info, err := os.Stat(workdir.Resolve(path)); err != nil {
 		return "", nil
 	} else if info.Mode().Perm()&0o077 != 0 {

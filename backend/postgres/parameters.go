@@ -8,8 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lib/pq"
-
 	"github.com/dlock/dlock/backend"
 )
 
@@ -102,7 +100,7 @@ func (s settings) translateTLS(jdbc bool) error {
 }
 
 // config checks the settings, and returns the server that they describe.
-func (s settings) config() (c pq.Config, err error) {
+func (s settings) config() (c serverConfig, err error) {
 	for _, p := range parameters {
 		switch {
 		case !s.has(p.name) || p.accepts(s.get(p.name)):
@@ -120,55 +118,55 @@ func (s settings) config() (c pq.Config, err error) {
 	if err != nil && s.source("connect_timeout") == fromURL {
 		return c, s.invalid("connect_timeout", "must be a number of seconds")
 	}
-	c = pq.Config{
+	c = serverConfig{
 		Host: hosts[0].Host, Hostaddr: hosts[0].Hostaddr, Port: hosts[0].Port, Multi: hosts[1:], Database: s.get("dbname"),
 		User: s.get("user"), Password: s.get("password"), Passfile: s.get("passfile"), Options: s.get("options"),
 		ApplicationName: cmp.Or(s.get("application_name"), "dlock"), ConnectTimeout: time.Duration(seconds) * time.Second,
-		TargetSessionAttrs: pq.TargetSessionAttrs(s.get("target_session_attrs")),
+		TargetSessionAttrs: s.get("target_session_attrs"),
 
 		SSLRootCert: s.get("sslrootcert"), SSLCert: s.get("sslcert"), SSLKey: s.get("sslkey"),
 		SSLSNI:                !slices.Contains([]string{"0", "false", "no", "off"}, s.get("sslsni")),
-		SSLNegotiation:        pq.SSLNegotiation(s.get("sslnegotiation")),
-		SSLMinProtocolVersion: pq.SSLProtocolVersion(s.get("ssl_min_protocol_version")),
-		SSLMaxProtocolVersion: pq.SSLProtocolVersion(s.get("ssl_max_protocol_version")),
+		SSLNegotiation:        s.get("sslnegotiation"),
+		SSLMinProtocolVersion: s.get("ssl_min_protocol_version"),
+		SSLMaxProtocolVersion: s.get("ssl_max_protocol_version"),
 	}
 	if len(c.Multi) > 0 {
-		c.TargetSessionAttrs = cmp.Or(c.TargetSessionAttrs, pq.TargetSessionAttrsReadWrite) // a standby has no locks to give
+		c.TargetSessionAttrs = cmp.Or(c.TargetSessionAttrs, "read-write") // a standby has no locks to give
 	}
 	c.SSLMode, err = s.sslMode()
 	return c, err
 }
 
 // sslMode returns the sslmode, whose default depends on other settings.
-func (s settings) sslMode() (pq.SSLMode, error) {
-	mode, direct := pq.SSLMode(s.get("sslmode")), s.get("sslnegotiation") == "direct"
+func (s settings) sslMode() (sslMode, error) {
+	mode, direct := sslMode(s.get("sslmode")), s.get("sslnegotiation") == "direct"
 	inURL := func(name string, values ...string) bool {
 		return s.source(name) == fromURL && slices.Contains(values, s.get(name))
 	}
 	switch {
-	case s.get("sslrootcert") == systemRoots && mode != pq.SSLModeDisable, inURL("sslrootcert", systemRoots):
-		return pq.SSLModeVerifyFull, nil // anybody can get a certificate from those
+	case s.get("sslrootcert") == systemRoots && mode != sslDisable, inURL("sslrootcert", systemRoots):
+		return sslVerifyFull, nil // anybody can get a certificate from those
 	case mode == "no-verify", mode == "" && (direct || s.get("requiressl") == "1"):
-		return pq.SSLModeRequire, nil
+		return sslRequire, nil
 	case direct && !requiresTLS(mode) && s.source("sslnegotiation") == s.source("sslmode"):
 		return mode, s.invalid("sslnegotiation", "needs sslmode=require or a stricter mode")
 	case !requiresTLS(mode) && (inURL("sslnegotiation", "direct") || inURL("requiressl", "1") || inURL("ssl", "true", "1")):
-		return pq.SSLModeRequire, nil
+		return sslRequire, nil
 	}
-	return cmp.Or(mode, pq.SSLModePrefer), nil
+	return cmp.Or(mode, sslPrefer), nil
 }
 
 // hosts combines the lists of hosts, addresses and ports.
-func (s settings) hosts() ([]pq.ConfigMultihost, error) {
+func (s settings) hosts() ([]serverHost, error) {
 	names := strings.Split(cmp.Or(s.get("host"), s.get("hostaddr")), ",")
 	addresses, ports := strings.Split(s.get("hostaddr"), ","), strings.Split(s.get("port"), ",")
-	hosts := make([]pq.ConfigMultihost, len(names))
+	hosts := make([]serverHost, len(names))
 	for i, name := range names {
 		port, err := strconv.ParseUint(cmp.Or(strings.TrimSpace(ports[i%len(ports)]), defaultPort), 10, 16)
 		if err != nil || port == 0 || len(ports) > 1 && len(ports) != len(names) {
 			return nil, s.invalid("port", "must be a number up to 65535, or one for each host")
 		}
-		hosts[i] = pq.ConfigMultihost{Host: cmp.Or(name, "localhost"), Port: uint16(port)}
+		hosts[i] = serverHost{Host: cmp.Or(name, "localhost"), Port: uint16(port)}
 		if address := addresses[i%len(addresses)]; address != "" {
 			if hosts[i].Hostaddr, err = netip.ParseAddr(address); err != nil || len(addresses) != len(names) {
 				return nil, s.invalid("hostaddr", "must be one IP address for each host")

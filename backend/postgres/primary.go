@@ -10,8 +10,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lib/pq"
-
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/request/retry"
 	"github.com/dlock/dlock/internal/boottime"
@@ -135,7 +133,7 @@ func (b *Backend) askAll(ctx context.Context) ([]*session, []error) {
 }
 
 // connectCandidate makes a session on one of several servers, unless that cannot be the primary.
-func (b *Backend) connectCandidate(ctx context.Context, host pq.ConfigMultihost) (*session, error) {
+func (b *Backend) connectCandidate(ctx context.Context, host serverHost) (*session, error) {
 	s, err := b.connectHost(ctx, host)
 	if err != nil {
 		return nil, err
@@ -156,7 +154,7 @@ func (s *session) identify(ctx context.Context) error {
 	switch {
 	case err != nil:
 		return err
-	case row.readOnly && s.b.opts.Server.TargetSessionAttrs == pq.TargetSessionAttrsAny:
+	case row.readOnly && s.b.opts.Server.TargetSessionAttrs == "any":
 		s.readOnly = true
 		return nil
 	case row.readOnly:
