@@ -63,8 +63,8 @@ func TestVersionsOptionFiles(t *testing.T) {
 		}
 	}
 	for _, more := range []string{"user=odd\n" + `password=a #"\q;`, "[mysql]\nuser=none", "[mysql]\npassword=other"} {
-		if _, err := ask(t, "mysql:///?defaults-file="+writeFile(t, dir, "my.cnf", base+more), who); err != nil {
-			t.Errorf("%q, with which earlier releases log in: %v", more, err)
+		if _, err := ask(t, "mysql:///?defaults-file="+writeFile(t, dir, "my.cnf", base+more), who); !errors.Is(err, backend.ErrDenied) {
+			t.Errorf("%q, with which the client can't log in: %v", more, err)
 		}
 	}
 }
