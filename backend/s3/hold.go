@@ -17,15 +17,15 @@ type hold struct {
 }
 
 // newHold wraps a result of the engine.
-func (c *client) newHold(h backend.Hold, err error) (backend.Hold, error) {
+func (b *Backend) newHold(h backend.Hold, err error) (backend.Hold, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &hold{Hold: h, Detacher: h.(backend.Detacher), limiter: c.limiter}, nil
+	return &hold{Hold: h, Detacher: h.(backend.Detacher), limiter: b.limiter}, nil
 }
 
 // Attach returns the lock that dlock acquire took with this token.
-func (b Backend) Attach(ctx context.Context, name, token string, ttl time.Duration) (backend.Hold, error) {
+func (b *Backend) Attach(ctx context.Context, name, token string, ttl time.Duration) (backend.Hold, error) {
 	return b.newHold(b.Engine.Attach(ctx, name, token, ttl))
 }
 
