@@ -31,6 +31,10 @@ type Checker interface {
 	Check(ctx context.Context, ttl time.Duration) []Check
 }
 
+// MovesLocks ends a hint that suggests another server, database or directory for locks that are already in use.
+// Jobs in the old and the new place don't exclude each other.
+const MovesLocks = ". That moves the locks and forgets earlier runs, so switch all hosts and users while no job is running"
+
 // Good returns a check without a problem.
 func Good(name, format string, args ...any) Check {
 	return Check{Name: name, Level: OK, Text: fmt.Sprintf(format, args...)}

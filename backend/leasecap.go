@@ -1,9 +1,9 @@
 package backend
 
-// This file lets a service shorten leases that it has already granted. Only ZooKeeper does that, when a session
-// reconnects to a server that allows a shorter timeout. A renewal can't report it, since no renewal may get through afterwards.
-
 // LeaseCap limits the leases from before a service lowered its TTL. The zero value limits nothing.
+//
+// Only ZooKeeper shortens leases that it has already granted, when a session reconnects to a server that allows a shorter
+// timeout. A renewal can't report it, since no renewal may get through afterwards.
 type LeaseCap struct {
 	// Lease has the lower TTL, and counts from the request that made the service lower it.
 	Lease Lease

@@ -10,6 +10,29 @@ import (
 // may change a little earlier than the file.
 const reloadPause = time.Second
 
+// Reload returns a function for Reloader.Read that reads the URL again and parses it.
+func Reload[O any](s Settings, parse func(raw string) (O, error)) func() (O, error) {
+	if s.Reread == nil {
+		return nil
+	}
+	return func() (O, error) {
+		raw, err := s.Reread()
+		if err != nil {
+			return *new(O), err
+		}
+		return parse(raw)
+	}
+}
+
+// ReloadURLOrCertificates is Reload, except that without Settings.Reread it parses raw again, so that a Go program picks
+// up renewed certificates. parse must read nothing but the TLS files, since the program may have changed its environment.
+func ReloadURLOrCertificates[O any](s Settings, raw string, parse func(string) (O, error)) func() (O, error) {
+	if s.Reread == nil {
+		return func() (O, error) { return parse(raw) }
+	}
+	return Reload(s, parse)
+}
+
 // Reloader reads the options of a lock service again after the service refused the
 // credentials in them. The zero value reads nothing.
 type Reloader[O any] struct {

@@ -8,8 +8,6 @@ import (
 	"github.com/dlock/dlock/backend"
 )
 
-// This file checks that a service that reads locks in batches or pages neither drops nor mixes up any of them.
-
 // BatchNames returns n lock names in sorted order.
 func BatchNames(n int) []string {
 	names := make([]string, n)
@@ -22,7 +20,8 @@ func BatchNames(n int) []string {
 // StoredRun returns a stored run on a host with this name.
 func StoredRun(host string) []byte { return fmt.Appendf(nil, `{"host":%q,"start":1}`, host) }
 
-// CheckBatches inspects the locks as a list, and then by name. The caller has stored StoredRun(name) for each, and no other lock.
+// CheckBatches tests that a service that reads locks in batches or pages neither drops nor mixes up any of them. It inspects
+// them as a list, and then by name. The caller has stored StoredRun(name) for each, and no other lock.
 func CheckBatches(t *testing.T, b backend.Backend, names []string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 5*Patience) // replaces the timeout of each request

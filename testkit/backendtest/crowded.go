@@ -10,9 +10,9 @@ import (
 	"github.com/dlock/dlock/backend"
 )
 
-// This file tests one Backend with more locks and waiters than its server accepts connections.
-
-// RunCrowded lets b hold n locks with a waiter each, and gives one of them n more waiters. Meanwhile, the holders must be able to
+// RunCrowded tests one Backend with more locks and waiters than its server accepts connections.
+//
+// It lets b hold n locks with a waiter each, and gives one of them n more waiters. Meanwhile, the holders must be able to
 // renew, and another client must be served. In the end, each waiter must get its lock, one at a time.
 func RunCrowded(t *testing.T, n int, b, other backend.Backend) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*Patience)

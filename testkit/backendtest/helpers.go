@@ -18,6 +18,7 @@ import (
 	"github.com/dlock/dlock/backend/request/cleanup"
 	"github.com/dlock/dlock/internal/boottime"
 	"github.com/dlock/dlock/internal/proc"
+	"github.com/dlock/dlock/testkit/daemon"
 )
 
 // The modes without a number.
@@ -50,6 +51,14 @@ func Detached(req backend.Request, ttl time.Duration) backend.Request {
 
 // NoWait makes req one that fails instead of waiting.
 func NoWait(req backend.Request) backend.Request { req.NoWait = true; return req }
+
+// Impatient makes req one of a plain --no-wait, which gives up on a failing service after a second. It is for
+// tests whose subject is giving up.
+func Impatient(req backend.Request) backend.Request {
+	req.NoWait = true
+	req.Outage = 0
+	return req
+}
 
 // MustAcquire takes the lock, and waits for it with Patience unless req does not.
 func MustAcquire(t testing.TB, b backend.Backend, req backend.Request) backend.Hold {
@@ -228,6 +237,22 @@ func Poll(limit time.Duration, done func() bool) bool {
 			return false
 		}
 		time.Sleep(min(max(2*time.Millisecond, 4*time.Since(start)), 50*time.Millisecond))
+	}
+}
+
+// AwaitServer waits until a server is ready. If it ends or takes too long, the test fails with the server's log.
+func AwaitServer(t testing.TB, name string, server *daemon.Daemon, ready func() bool) {
+	t.Helper()
+	started := Poll(Patience, func() bool {
+		select {
+		case <-server.Exited():
+			t.Fatalf("%s has ended: %s", name, server.Log())
+		default:
+		}
+		return ready()
+	})
+	if !started {
+		t.Fatalf("%s doesn't answer: %s", name, server.Log())
 	}
 }
 

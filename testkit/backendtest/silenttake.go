@@ -16,9 +16,8 @@ import (
 	"github.com/dlock/dlock/testkit/integration"
 )
 
-// This file checks that a connection which falls silent while it takes a lock leaves no lock behind.
-
-// RunSilentTake tests the server at addr. open returns a new client for an address.
+// RunSilentTake tests that a connection to addr which falls silent while it takes a lock leaves no lock behind.
+// open returns a new client for an address.
 func RunSilentTake(t *testing.T, addr string, open func(addr string) backend.Backend) {
 	MustRelease(t, MustAcquire(t, open(addr), markedRequest("first"))) // loads scripts, creates tables
 

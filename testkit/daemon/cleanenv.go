@@ -6,13 +6,11 @@ import (
 	"strings"
 )
 
-// This file hides the user's variables from the programs that a test helper starts. Variables such as PGHOSTADDR or
-// ETCD_CONFIG_FILE would lead them to the user's servers or data.
-
 // etcdOnArm stays, because etcd 3.4 refuses to start on Arm without it.
 const etcdOnArm = "ETCD_UNSUPPORTED_ARCH"
 
-// WithoutVariables returns a command that runs program without the variables whose names begin with prefix.
+// WithoutVariables returns a command that runs program without the variables whose names begin with prefix. Variables
+// such as PGHOSTADDR or ETCD_CONFIG_FILE would lead it to the user's servers or data.
 func WithoutVariables(prefix, program string, args ...string) (string, []string) {
 	var options []string
 	for _, variable := range os.Environ() {

@@ -1,7 +1,7 @@
 // Package daemon starts servers for tests, and sees to it that they end with the
 // test, also when the test binary is killed.
 //
-// In dlock's own tests, Find and Cached skip the test unless DLOCK_INTEGRATION=1. They never skip a test of another module.
+// Find and Cached skip the test unless DLOCK_INTEGRATION=1.
 package daemon
 
 import (
@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/testkit/integration"
+	"github.com/dlock/dlock/testkit/integration/cache"
 	"github.com/dlock/dlock/testkit/integration/programs"
 )
 
@@ -94,11 +95,16 @@ func Find(t testing.TB, program, install string) string {
 	return path
 }
 
-// Dir makes a directory that is removed after the test. Its path is short, as unix
-// sockets need it.
-func Dir(t testing.TB) string {
+// Cached returns the path of a file or directory that is made once and kept in the user's
+// cache directory, where later test runs find it. Other processes that need it wait.
+func Cached(t testing.TB, name string, create func(path string) error) string {
 	t.Helper()
-	return dirBelow(t, os.TempDir())
+	integration.Needs(t, name)
+	path, err := cache.Get(name, create)
+	if err != nil {
+		t.Fatalf("%s could not be made: %v", name, err)
+	}
+	return path
 }
 
 // Certificate writes a new certificate for localhost, which is its own authority, and its key.

@@ -6,14 +6,18 @@ import (
 	"testing"
 )
 
-// This file creates the directories of test servers.
-
 const (
 	// memory is a file system in memory, on systems that have one.
 	memory = "/dev/shm"
 	// room is the free space that the servers of parallel tests need there, in bytes. Docker's default is only 64 MiB.
 	room = 1 << 30
 )
+
+// Dir creates a directory that is removed after the test.
+func Dir(t testing.TB) string {
+	t.Helper()
+	return dirBelow(t, os.TempDir())
+}
 
 // DirInMemory creates a directory that is removed after the test, in memory if there is room. Use it for a server that
 // calls fsync: a busy disk can block that call for longer than the leases of the tests.

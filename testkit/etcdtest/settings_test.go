@@ -10,7 +10,7 @@ import (
 	"github.com/dlock/dlock/testkit/daemon"
 )
 
-// In another module, nothing clears the user's variables.
+// A test may set such variables for the dlock that it starts.
 func TestServerIgnoresTheUsersSettings(t *testing.T) {
 	usersLog := filepath.Join(t.TempDir(), "wal")
 	t.Setenv("ETCD_WAL_DIR", usersLog)

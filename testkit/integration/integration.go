@@ -34,3 +34,14 @@ func Rounds(all int) int {
 	}
 	return all / 4
 }
+
+// Full reports whether the tests may take long, as in "make full".
+func Full() bool { return os.Getenv("DLOCK_FULL") != "" }
+
+// Variants returns all variants of a test in "make full", and otherwise only the first.
+func Variants[V any](all []V) []V {
+	if Full() {
+		return all
+	}
+	return all[:1]
+}

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// In another module, nothing clears the user's variables.
+// A test may set such variables for the dlock that it starts.
 func TestServerIgnoresTheUsersSettings(t *testing.T) {
 	const count = "SELECT count(*) FROM pg_database WHERE datname = 'created'"
 	users := Start(t)

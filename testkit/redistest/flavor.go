@@ -8,8 +8,6 @@ import (
 	"github.com/dlock/dlock/testkit/relay"
 )
 
-// This file adapts tests to Redis 6.0, and imitates Garnet.
-
 // Is60 reports whether the server is Redis 6.0.
 func Is60(t testing.TB, s *Server) bool {
 	return strings.Contains(s.Client().Info(t.Context(), "server").Val(), "redis_version:6.0.")

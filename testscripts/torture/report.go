@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"testing"
 	"time"
 
 	"github.com/dlock/dlock/testscripts/torture/resource"
@@ -195,4 +196,23 @@ func (r *run) leaked(before leaks) []string {
 		}
 		return all
 	})
+}
+
+// DebugLogVariable returns the environment variable with which dlock processes share a new log. The log is kept if the
+// test fails, because a random fault may never come again.
+func DebugLogVariable(t testing.TB) string {
+	t.Helper()
+	log, err := os.CreateTemp("", "dlock-debug-*.log")
+	if err != nil {
+		t.Fatal(err)
+	}
+	log.Close()
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Log("the debug log is in", log.Name())
+		} else {
+			os.Remove(log.Name())
+		}
+	})
+	return "DLOCK_DEBUG_LOG=" + log.Name()
 }

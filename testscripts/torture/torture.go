@@ -8,6 +8,8 @@
 package torture
 
 import (
+	"crypto/sha256"
+	"fmt"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -255,4 +257,10 @@ func (r *run) finish(h *hold, clean bool) {
 // between is a duration by chance.
 func between(random *rand.Rand, from, to time.Duration) time.Duration {
 	return from + time.Duration(random.Int64N(int64(to-from)))
+}
+
+// SeededRandom returns the random numbers for one part of a setup. Each setup gets its own, so that the setups of a run meet
+// different faults. They do not depend on which other setups run.
+func SeededRandom(seed uint64, setup string, part int) *rand.Rand {
+	return rand.New(rand.NewChaCha8(sha256.Sum256(fmt.Appendln(nil, seed, setup, part))))
 }

@@ -7,8 +7,6 @@ import (
 	"strings"
 )
 
-// This file has the TLS settings of the clients of MySQL and PostgreSQL that crypto/tls lacks.
-
 // VerifyChain makes c check the authority of the server's certificate, but not its host name.
 func VerifyChain(c *tls.Config) { verify(c, "") }
 

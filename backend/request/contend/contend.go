@@ -150,6 +150,15 @@ func interrupted(ctx context.Context, answered time.Time, err error) error {
 	return &backend.ServiceError{Msg: err.Error(), Kind: backend.ErrUnavailable, Err: errors.Join(err, cause)}
 }
 
+// Overtime returns how much longer than usual Acquire may need for its first answer, because of req.Outage and
+// req.Connect.
+func Overtime(req backend.Request) time.Duration {
+	if req.Outage == 0 {
+		return req.Connect
+	}
+	return retry.Outlast(req.Outage) + 2*req.Connect // for the last try in the outage, and for the one after it
+}
+
 // Release calls try, which releases a lock once, until it succeeds, ctx ends or another call
 // cannot help.
 //

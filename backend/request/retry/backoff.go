@@ -2,8 +2,6 @@ package retry
 
 import "time"
 
-// This file calculates the pauses between the tries of a loop.
-
 // Backoff is a series of pauses, each twice as long as the one before, up to a limit.
 type Backoff struct {
 	next, longest time.Duration
@@ -14,9 +12,12 @@ func NewBackoff(first, longest time.Duration) *Backoff {
 	return &Backoff{next: min(first, longest), longest: longest}
 }
 
+// Pauses returns the pauses between the attempts while a service doesn't work.
+func Pauses() *Backoff { return NewBackoff(firstPause, lastPause) }
+
 // Next returns the length of the next pause.
-func (p *Backoff) Next() time.Duration {
-	pause := p.next
-	p.next = min(2*pause, p.longest)
+func (b *Backoff) Next() time.Duration {
+	pause := b.next
+	b.next = min(2*pause, b.longest)
 	return pause
 }

@@ -74,9 +74,6 @@ func mayHaveChanged(err error) error {
 	return &backend.ServiceError{Msg: err.Error(), Kind: backend.ErrUnavailable, Err: err}
 }
 
-// Pauses returns the pauses between the attempts while a service doesn't work.
-func Pauses() *Backoff { return NewBackoff(firstPause, lastPause) }
-
 // Sleep waits for d, or returns the cause for which ctx has ended.
 func Sleep(ctx context.Context, d time.Duration) error {
 	select {
