@@ -1,5 +1,7 @@
-// Package engine stands between the commands and the lock services. Service has the rules that all services share: time
-// limits and retries, the tokens, the steps under a token, and the conditions for removing a lock.
+// Package engine has the rules that all lock services share, between the two front ends and the services. Service covers
+// time limits and retries, the tokens, the steps under a token, and the conditions for removing a lock.
+//
+// Neither it nor its subpackages are an API, and they change without notice. Programs use package lock.
 package engine
 
 import (
