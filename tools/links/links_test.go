@@ -42,7 +42,7 @@ func TestLinksBetweenPages(t *testing.T) {
 
 // TestPagesNamedElsewhere covers help texts, hints, comments, man pages and the GitHub Action.
 func TestPagesNamedElsewhere(t *testing.T) {
-	sources := filesBelow(t, "main.go", "backend", "cmd", "internal", "lock", "engine", "renew", "runner",
+	sources := filesBelow(t, "main.go", "backend", "cmd", "internal", "lock", "engine", "renew", "runner", "testkit",
 		"man", "action", "action.yml", "Makefile", "goreleaser.yaml")
 	for _, file := range sources {
 		for _, m := range mention.FindAllStringSubmatch(read(t, file), -1) {
