@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"io/fs"
 	"os"
+	"os/exec"
 	"path"
 	"regexp"
 	"slices"
@@ -47,6 +48,27 @@ func TestPagesNamedElsewhere(t *testing.T) {
 	for _, file := range sources {
 		for _, m := range mention.FindAllStringSubmatch(read(t, file), -1) {
 			link{m[1], m[2]}.check(t, file)
+		}
+	}
+}
+
+// A release's page is outside the tree, so a relative link would lead nowhere.
+func TestLinksInReleaseNotes(t *testing.T) {
+	t.Setenv("GITHUB_REPOSITORY", "owner/name")
+	number, err := exec.Command("../version", "--number").Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	tag := "v" + strings.TrimSpace(string(number)) + "-rc.1"
+	notes, err := exec.Command("../release-notes", tag).CombinedOutput()
+	if err != nil {
+		t.Fatalf("%v\n%s", err, notes)
+	}
+	for _, m := range markdownLink.FindAllStringSubmatch(string(notes), -1) {
+		if file, ok := strings.CutPrefix(m[1], "https://github.com/owner/name/blob/"+tag+"/"); ok {
+			link{file, m[2]}.check(t, "the release notes")
+		} else if !strings.HasPrefix(m[1], "https://") {
+			t.Errorf("the release notes have the relative link %s", m[0])
 		}
 	}
 }
