@@ -9,7 +9,7 @@ import (
 
 func TestOnlyATypedPauseIsRefused(t *testing.T) {
 	t.Parallel()
-	const acquire = "dlock acquire --token-file missing/token paused" // this fails later, and leaves the machine's default locks alone
+	const acquire = "dlock acquire --ttl 1ms paused" // this fails just after the test for a pause, and leaves the machine's default locks alone
 	term := newTerminal(t)
 	for name, text := range map[string]string{
 		"crontab": "echo '0 2 * * * dlock run --backend file://" + term.dir + "/jobs paused true'",

@@ -8,7 +8,7 @@ import (
 	"github.com/dlock/dlock/engine/schedule"
 )
 
-// Store is a engine.AlarmStore.
+// Store is an engine.AlarmStore.
 type Store interface {
 	Lock(context.Context) (unlock func(), err error)
 	Load(context.Context) (schedule.Alarms, error)
