@@ -15,7 +15,9 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -82,18 +84,54 @@ func TestCrontabOfTheReadme(t *testing.T) {
 	}
 }
 
-// The job of that crontab fails on one host. The other cannot read its log, and still tells why.
+// The job of that crontab prints a password and fails on one host. The other cannot read its log, and still tells why.
 func TestAlarmComesFromTheOtherHost(t *testing.T) {
 	t.Parallel()
 	n := newNights(t, 3)
-	if _, sent := n.night("web1"); strings.Contains(sent, "failed") {
+	firstMailed, sent := n.night("web1")
+	if strings.Contains(sent, "failed") {
 		t.Fatalf("the first host sent %q before the job had ended", sent)
 	}
-	_, sent := n.night("web2")
-	for _, want := range []string{"1 new alarm", "checked on web2", "on web1: failed, exit code 3", "/home/app/nightly.log", "last line of app on web1"} {
-		if !strings.Contains(sent, want) {
-			t.Errorf("the alarm lacks %q:\n%s", want, sent)
+	mailed, sent := n.night("web2")
+	for _, want := range []string{"1 new alarm", "checked on web2", "on web1: failed, exit code 3", "/home/app/nightly.log", "no space left on device"} {
+		if strings.Count(sent, want) != 1 {
+			t.Errorf("the alarm should have %q once:\n%s", want, sent)
 		}
+	}
+	if _, sentLater := n.night("web3"); firstMailed+sentLater != "" {
+		t.Errorf("the hosts have also sent %q", firstMailed+sentLater)
+	}
+	stored := n.storedInRedis()
+	if !strings.Contains(stored, "nightly.log") || regexp.MustCompile("hunter2|No space").MatchString(stored+sent+mailed) {
+		t.Errorf("only the log's path may leave its host, but Redis has %q", stored)
+	}
+	if logged := read(t, filepath.Join(n.dir, "syslog.web2")); !strings.Contains(logged, "--notify-file") || strings.Contains(logged+stored, receiverKey) {
+		t.Errorf("cron's log should have the check's line, and not its key:\n%s", logged)
+	}
+}
+
+// receiverKey is the secret in the URL that testdata/hosts/readme saves.
+const receiverKey = "Zq81mTk4"
+
+// storedInRedis returns the server's uncompressed snapshot.
+func (c *crons) storedInRedis() string {
+	snapshot := filepath.Join(c.dir, "dump.rdb")
+	if out, err := exec.Command(daemon.Find(c.t, "redis-cli", "apt-get install redis-tools"), "-u", c.url, "--rdb", snapshot).CombinedOutput(); err != nil {
+		c.t.Fatalf("%v: %s", err, out)
+	}
+	return read(c.t, snapshot)
+}
+
+// checkCommandLines fails if ps would show the receiver's key. It's called while a check is delivering a message.
+func checkCommandLines(t *testing.T) {
+	var all string
+	files, _ := filepath.Glob("/proc/*/cmdline") // fails only for a bad pattern
+	for _, file := range files {
+		line, _ := os.ReadFile(file) // the process may have ended
+		all += string(line) + "\n"
+	}
+	if !strings.Contains(all, "--notify-file") || strings.Contains(all, "ntfy.example/"+receiverKey) {
+		t.Errorf("ps should show the check, and not its key: %q", all)
 	}
 }
 
@@ -108,8 +146,12 @@ func newNights(t *testing.T, jobExitCode int) nights {
 	_, crontab, _ := strings.Cut(read(t, readme), "```crontab\n")
 	crontab, _, _ = strings.Cut(crontab, "```")
 	n := nights{newCrons(t), strings.Count(crontab, " dlock "), make(chan string, 100)}
+	daemon.Find(t, "busybox", "apt-get install busybox")
 	daemon.Find(t, "faketime", "apt-get install faketime")
-	proxy, authority := proxyTo(t, "ntfy.example", func(_ http.ResponseWriter, r *http.Request) { n.messages <- readPost(r) })
+	proxy, authority := proxyTo(t, "ntfy.example", func(_ http.ResponseWriter, r *http.Request) {
+		checkCommandLines(t)
+		n.messages <- readPost(r)
+	})
 	n.write("proxy", proxy)
 	n.write("authority", authority)
 	n.write("crontab", crontab)
@@ -181,6 +223,7 @@ func zoneAtNoon() string { return fmt.Sprintf("Etc/GMT%+d", time.Now().UTC().Hou
 type crons struct {
 	t     *testing.T
 	dir   string
+	url   string // of their Redis
 	hosts map[string]*daemon.Daemon
 }
 
@@ -188,8 +231,9 @@ type crons struct {
 func newCrons(t *testing.T) *crons {
 	integration.NeedsRoot(t)
 	daemon.Find(t, "cron", "apt-get install cron")
-	c := &crons{t, shared(t), map[string]*daemon.Daemon{}}
-	c.write("backend", redistest.Start(t).URL())
+	redis := redistest.Start(t, "--rdbcompression", "no", "--repl-diskless-sync-delay", "0")
+	c := &crons{t, shared(t), redis.URL(), map[string]*daemon.Daemon{}}
+	c.write("backend", c.url)
 	c.write("cron-setup", read(t, "testdata/hosts/cron-setup"))
 	return c
 }

@@ -16,6 +16,9 @@ import (
 	"github.com/dlock/dlock/internal/limited"
 )
 
+// MachineFile names the lock service if no flag or variable does.
+const MachineFile = "/etc/dlock/backend"
+
 // Target is a lock service, and the locks in it. It may contain a password. The zero value means the default directory of
 // local files.
 type Target struct {

@@ -55,7 +55,6 @@ func testMixedChecks(t *testing.T, old, url string) {
 	for now.want(0, "run", "--cron=* * * * *", frequent, "echo", "ran") == "" {
 		time.Sleep(time.Second) // until the next period
 	}
-	each(func(c checkers) { onlyOld(c).send(t) })
 	each(func(c checkers) { c.send(t, "1 failed and recovered") })
 	each(func(c checkers) { c.send(t) })
 

@@ -40,6 +40,7 @@ var (
 		{"man", "man-db", nil},
 		{"cron", "cron", nil},
 		{"faketime", "faketime", nil},   // lets cron start a nightly line
+		{"busybox", "busybox", nil},     // keeps cron's log
 		{"promtool", "prometheus", nil}, // tests the alerts of the manual
 		{"gunicorn", "gunicorn", nil},
 		{"zsh", "zsh", nil},
