@@ -125,3 +125,19 @@ func TestAlarmOfAFlakyJobDoesNotFlap(t *testing.T) {
 	next(1, "false")
 	f.send(both, "1 new alarm")
 }
+
+func TestReleaseHonorsAMovedDeadline(t *testing.T) {
+	t.Parallel()
+	f := newHalfUpgraded(t)
+	both := []host{f.before, f.now}
+	daily := func(ago time.Duration) string { return time.Now().Add(-ago).Format("4 15 * * *") }
+	old, moved := daily(7*time.Hour), daily(2*time.Hour) // next due in 17 and 22 hours
+	f.before.want(0, "run", "--cron", old, "invoices", "true")
+	f.install(moved + " dlock run --cron '" + moved + "' invoices -- true")
+	f.send(both, "now watching 1 job")
+	f.pass(19*time.Hour + 30*time.Minute) // with room for a change of summer time
+	f.send(both)
+	f.before.want(0, "inspect", "--check")
+	f.pass(5 * time.Hour)
+	f.send(both, "1 new alarm")
+}
