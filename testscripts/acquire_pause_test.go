@@ -5,12 +5,18 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/dlock/dlock/testkit/integration"
 )
 
 func TestOnlyATypedPauseIsRefused(t *testing.T) {
 	t.Parallel()
 	const acquire = "dlock acquire --ttl 1ms paused" // this fails just after the test for a pause, and leaves the machine's default locks alone
 	term := newTerminal(t)
+	const withoutMachineFile = "-ldflags=-X github.com/dlock/dlock/engine/target.MachineFile=/nonexistent/backend"
+	if err := integration.Build(filepath.Join(term.dir, "dlock"), "..", withoutMachineFile); err != nil {
+		t.Fatal(err)
+	}
 	for name, text := range map[string]string{
 		"crontab": "echo '0 2 * * * dlock run --backend file://" + term.dir + "/jobs paused true'",
 		"plain":   acquire + "; exit",

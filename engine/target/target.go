@@ -16,8 +16,8 @@ import (
 	"github.com/dlock/dlock/internal/limited"
 )
 
-// MachineFile names the lock service if no flag or variable does.
-const MachineFile = "/etc/dlock/backend"
+// MachineFile names the lock service if no flag or variable does. It is a variable so that the linker can move it for a test.
+var MachineFile = "/etc/dlock/backend"
 
 // Target is a lock service, and the locks in it. It may contain a password. The zero value means the default directory of
 // local files.
