@@ -42,13 +42,26 @@ func now() record.Time { return record.Time(boottime.Now() / boottime.Instant(10
 // change calls edit with the record while no other process uses it, and stores the result unless
 // edit returns an error.
 func (l *lock) change(ctx context.Context, edit func(*stored) error) error {
-	return l.withMutex(ctx, unix.LOCK_EX, func(s *stored) error {
+	var durable bool
+	err := l.withMutex(ctx, unix.LOCK_EX, func(s *stored) error {
 		l.removeProcessFiles(s.dead...)
+		before := s.lastingLeases()
 		if err := edit(s); err != nil {
 			return err
 		}
-		return l.store(s)
+		durable = s.mustBeDurable(before)
+		if err := l.store(s); err != nil {
+			return err
+		}
+		if durable {
+			_ = l.write(spareName, s.format()) // after a power failure, dlock may read either file
+		}
+		return nil
 	})
+	if err == nil && durable { // without the mutex, since others must not wait for the disk
+		l.flushRecords(ctx)
+	}
+	return err
 }
 
 // view calls look with the record while no other process changes it.
@@ -88,7 +101,7 @@ func (l *lock) lockMutex(ctx context.Context, how int) (*os.File, error) {
 
 // load reads the record, and removes holders whose process has died or whose lease has ended. A damaged
 // record has no holders. That is safe: the kernel keeps the lock of a dlock run, and only a crash of the
-// machine can damage the record of a detached lock, which may end the lock too.
+// machine can damage the record of a detached lock, after which resume finds that lock in the spare record.
 func (l *lock) load() (*stored, error) { return l.loadWith(l.alive) }
 
 // loadWith is load with another test of a holder's process.
