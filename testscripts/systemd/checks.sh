@@ -172,6 +172,32 @@ jobs_run_before_the_reboot() {
 	crontab -r
 }
 
+# The boots are an hour apart.
+jobs_are_paused() {
+	dlock acquire -b $files --ttl 4h --token-file paused.token paused
+	dlock acquire -b $files --ttl 10m expired
+	dlock run -b $files --min-hold 4h held -- true
+}
+
+pause_outlasts_the_reboot() {
+	exits 75 dlock run -b $files --no-wait paused -- true
+	exits 0 dlock inspect -b $files paused
+	said 'time left *\(2h[3-5]\|3h[0-3]\)'
+	dlock run -b $files --no-wait expired -- true
+	dlock run -b $files --no-wait held -- true
+}
+
+# The kernel would write these changes only after the power cut.
+pauses_change() {
+	dlock acquire -b $files --ttl 4h paused-late
+	dlock release -b $files --token-file paused.token paused
+}
+
+power_cut_keeps_the_changes() {
+	dlock run -b $files --no-wait paused -- true
+	exits 75 dlock run -b $files --no-wait paused-late -- true
+}
+
 # systemd waits 90 seconds for a process that does not end.
 shutdown_did_not_hang() { [ "$SHUTDOWN" -lt 90 ]; }
 
@@ -220,17 +246,21 @@ case $BOOT in
 	fresh hardened_unit_keeps_its_guard
 	fresh filtered_unit_needs_chown_only_for_a_group
 	fresh jobs_run_before_the_reboot
+	check jobs_are_paused
 	reboot
 	;;
 2)
 	check shutdown_did_not_hang
 	check stopped_job_is_reported
 	check standby_takes_over_after_the_boot
+	check pause_outlasts_the_reboot
+	check pauses_change
 	check lock_is_used_for_the_first_time
 	powercut
 	;;
 3)
 	check power_cut_leaves_no_alarm
+	check power_cut_keeps_the_changes
 	[ ! -e /mnt/failures ] || { cat /mnt/failures; exit 1; }
 	echo PASS
 	;;
