@@ -2,7 +2,11 @@
 
 package file
 
-import "golang.org/x/sys/unix"
+import (
+	"os"
+
+	"golang.org/x/sys/unix"
+)
 
 // exchange renames spare to name, since this system cannot exchange names.
 func exchange(dir int, spare, name string) error { return unix.Renameat(dir, spare, dir, name) }
@@ -18,3 +22,6 @@ func (k kernelLock) withLivingProcess(inode) kernelLock { return k }
 
 // listedFcntlHolders returns nil, since this system does not list its locks.
 func listedFcntlHolders(inode) []int { return nil }
+
+// mayBeOpenElsewhere returns true, since this system cannot tell.
+func mayBeOpenElsewhere(*os.File) bool { return true }
