@@ -9,10 +9,7 @@ import (
 	"github.com/dlock/dlock/internal/proc"
 )
 
-var (
-	shells           = []string{"sh", "ash", "dash", "bash", "zsh", "ksh", "mksh", "fish", "csh", "tcsh"}
-	optionsWithValue = []string{"--rcfile", "--init-file", "-o", "-O", "+o", "+O"}
-)
+var shells = []string{"sh", "ash", "dash", "bash", "zsh", "ksh", "mksh", "yash", "posh", "fish", "csh", "tcsh"}
 
 // InteractiveShell returns the name of the shell that p runs, if a person types its commands.
 func InteractiveShell(p proc.Process) (name string, found bool) {
@@ -21,20 +18,28 @@ func InteractiveShell(p proc.Process) (name string, found bool) {
 		return "", false
 	}
 	name = filepath.Base(strings.TrimPrefix(args[0], "-")) // a login shell has this prefix
-	if !slices.Contains(shells, name) || hasOperand(args[1:]) {
+	if _, hasScript := operand(args[1:]); hasScript || !slices.Contains(shells, name) {
 		return "", false
 	}
 	controlsJobs := p.PGID == p.PID && p.Ignores(syscall.SIGTTOU) // a shell that reads a script from a pipe does not
 	return name, controlsJobs || slices.Contains(args, "-i")
 }
 
-// hasOperand reports whether the arguments of a shell contain a script, or the command of -c.
-func hasOperand(args []string) bool {
+// operand returns the script among the arguments of a shell, or the command of -c.
+func operand(args []string) (string, bool) {
 	for i, arg := range args {
-		isValue := i > 0 && slices.Contains(optionsWithValue, args[i-1])
+		isValue := i > 0 && takesValue(args[i-1])
 		if !isValue && strings.IndexAny(arg, "-+") != 0 {
-			return true
+			return arg, true
 		}
 	}
-	return false
+	return "", false
+}
+
+// takesValue reports whether an option of a shell is followed by a value, as in -eo pipefail.
+func takesValue(option string) bool {
+	if strings.HasPrefix(option, "--") {
+		return option == "--rcfile" || option == "--init-file"
+	}
+	return strings.IndexAny(option, "-+") == 0 && strings.ContainsAny(option, "oO")
 }
