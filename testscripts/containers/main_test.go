@@ -24,6 +24,12 @@ COPY backup /usr/bin/
 RUN ln -s backup /usr/bin/work && ln -s /usr/bin/backup /backup.sh && echo '#!/bin/sh' >/bin/apt-get && chmod +x /bin/apt-get
 `
 
+// dashImage has this host's shell, which is Debian's dash, as its /bin/sh.
+const dashImage = `FROM with-dlock
+COPY root /
+RUN ln -sf dash /bin/sh
+`
+
 func TestMain(m *testing.M) {
 	if address := os.Getenv(jobVariable); address != "" {
 		os.Exit(playJob(address))
@@ -34,7 +40,9 @@ func TestMain(m *testing.M) {
 	}
 	build := exec.Command("sh", "-ec", `mkdir /run/base; cp "$0" /run/base/backup; cp /usr/bin/dlock /run/base
 		echo "$1" | docker build -t debian:stable-slim -f - /run/base
-		printf 'FROM debian:stable-slim\nCOPY dlock /usr/bin/' | docker build -t with-dlock -f - /run/base`, os.Args[0], baseImage)
+		printf 'FROM debian:stable-slim\nCOPY dlock /usr/bin/' | docker build -t with-dlock -f - /run/base
+		mkdir -p /run/dash/root; cp --parents /bin/dash $(ldd /bin/dash | grep -o '/[^ ]*') /run/dash/root
+		echo "$2" | docker build -t with-dash -f - /run/dash`, os.Args[0], baseImage, dashImage)
 	if out, err := build.CombinedOutput(); err != nil {
 		fmt.Printf("building the images: %v\n%s", err, out)
 		os.Exit(1)
