@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/request/retry"
 	"github.com/dlock/dlock/internal/debuglog"
 )
@@ -17,9 +18,10 @@ const watchPause = settled / 4
 
 // view is the record as a start has read it. The zero value shows no run.
 type view struct {
-	rec record
-	r   request
-	run *start // see runOfPeriod
+	stored backend.PeriodRecord
+	rec    record
+	r      request
+	run    *start // see runOfPeriod
 }
 
 // glance reads the record with one short try, because the request for the lock is the one that waits out an outage.
@@ -36,7 +38,7 @@ func (j *Job) glance(ctx context.Context) view {
 		r.Started = stored.Now.Round(0).UTC()
 		r.waited = j.waited()
 		run, err := r.runOfPeriod(rec.Starts)
-		return view{rec, r, run}, err
+		return view{stored, rec, r, run}, err
 	})
 	debuglog.Event("looked for this period's run", debuglog.Lock(j.recordRef.name), slog.Bool("found", v.run != nil), debuglog.Took(began), debuglog.Err(err))
 	return v
@@ -76,7 +78,11 @@ func (j *Job) SkipWithoutLock(ctx context.Context, watch bool) *Skip {
 			return nil
 		}
 	}
-	return v.skip()
+	skip := v.skip()
+	if skip != nil {
+		j.recordRef.keep(ctx, v.stored, v.rec)
+	}
+	return skip
 }
 
 // WatchWinner follows the record for at most limit, after another process has just taken the lock. It reports whether that

@@ -129,6 +129,7 @@ func conformance(limits backend.Limits) []test {
 		{"a marker is not a token", markersAreNoTokens, nil},
 		{"a period is stored apart from the last run", periodIsStored, nil},
 		{"one of several swaps of a period wins", periodSwapsExclude, nil},
+		{"a period that is kept stays so until it's forgotten", keptPeriodStaysKept, nil},
 		{"forgetting removes a damaged period", damagedPeriodIsForgotten, nil},
 		{"an unknown exit code is stored", unknownExitCode, nil},
 		{"the holder learns who revoked it", revokerIsNamed, nil},
