@@ -39,11 +39,12 @@ func (b *Backend) maintain() {
 
 // sweep deletes old rows of free locks. It finds them without locks, and deletes each one only if it
 // has not changed. A new row starts with a larger fencing token, which is the time in microseconds.
+// Periods stay until they're forgotten, so that the check keeps reporting a job that has stopped.
 func (s *session) sweep(ctx context.Context) error {
 	old := fmt.Sprintf("%s - INTERVAL %d SECOND", now, int(sweepAge.Seconds()))
 	decodeID := func(v values) lockID { return lockID{ns: v.text(0), name: v.text(1)} }
 	ids, err := queryRows(ctx, s, decodeID, "SELECT ns, name FROM "+table+" WHERE version < "+nowMicro+" AND updated_at < "+old+
-		" AND (token = '' OR expires < "+old+") LIMIT "+fmt.Sprint(sweepBatch))
+		" AND (token = '' OR expires < "+old+") AND ns NOT LIKE ? LIMIT "+fmt.Sprint(sweepBatch), periodPrefix+"%")
 	if err != nil {
 		return err
 	}
