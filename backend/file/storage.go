@@ -90,6 +90,7 @@ func (l *lock) write(name string, data []byte) error {
 	if err != nil {
 		return err
 	}
+	l.state.makeSticky(int(f.Fd())) // an earlier release may have created the file
 	_, err = f.WriteAt(data, 0)
 	if err == nil {
 		err = f.Truncate(int64(len(data)))
