@@ -45,6 +45,9 @@ func (b *Backend) keys(name, token string) (lockKeys, error) {
 	return k, nil
 }
 
+// hasIndex reports whether the scripts can reach the index.
+func (k lockKeys) hasIndex() bool { return len(k) > keyIndex }
+
 // channel returns the channel of the waiter with this token. The scripts derive it in the same way.
 func (k lockKeys) channel(token string) string {
 	return rediscommon.SideKey(k[keyState], "c:"+token)

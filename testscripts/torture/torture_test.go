@@ -290,8 +290,8 @@ func (m *sentinelMaster) find() *redistest.Server {
 	return m.Server
 }
 
-// redisLeftovers lists the keys that should not be left: those without an expiry, and those that
-// dlock does not keep to remember a lock.
+// redisLeftovers lists the keys that should not be left: those that dlock does not keep to remember a lock, and those
+// without an expiry, unless they have or list the history of a periodic job.
 func redisLeftovers(c *goredis.Client) []string {
 	ctx := context.Background()
 	keys, err := c.Keys(ctx, "*").Result()
@@ -302,7 +302,8 @@ func redisLeftovers(c *goredis.Client) []string {
 	for _, key := range keys {
 		ttl := c.PTTL(ctx, key).Val()
 		memory := strings.HasSuffix(key, ":m") || strings.HasSuffix(key, ":index") || strings.Contains(key, ":d:")
-		if !memory || ttl < 0 {
+		history := strings.HasSuffix(key, ":index") || strings.HasSuffix(key, ":d:period") || c.HExists(ctx, key, "period").Val()
+		if !memory || (ttl < 0 && !history) {
 			left = append(left, fmt.Sprintf("%s for %v", key, ttl))
 		}
 	}
