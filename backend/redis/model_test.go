@@ -19,6 +19,7 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/rules/record"
+	"github.com/dlock/dlock/engine/schedule"
 	"github.com/dlock/dlock/internal/boottime"
 	"github.com/dlock/dlock/testkit/backendtest"
 	"github.com/dlock/dlock/testkit/redistest"
@@ -36,16 +37,16 @@ func TestScriptsFollowTheModel(t *testing.T) {
 	}
 	server := redistest.Start(t)
 	var total stats
-	backendtest.Eventually(t, "offers, expiries and foreign holds", func() bool { // one round is enough, unless the machine is slow
+	backendtest.Eventually(t, "offers, expiries, foreign holds and evicted pauses", func() bool { // one round is enough, unless the machine is slow
 		seed := uint64(time.Now().UnixNano())
 		t.Logf("seed %d", seed)
 		if failure := runHistories(t, server.Addr(), seed, parallel, histories, &total); failure != "" {
 			t.Fatal(failure)
 		}
-		return total.offers.Load() > 0 && total.expiries.Load() > 0 && total.foreign.Load() > 0
+		return total.offers.Load() > 0 && total.expiries.Load() > 0 && total.foreign.Load() > 0 && total.evictedPauses.Load() > 0
 	})
-	t.Logf("%d operations, %d offers, %d holds by asking, %d expiries, %d foreign holds, %d deletions",
-		total.ops.Load(), total.offers.Load(), total.grants.Load(), total.expiries.Load(), total.foreign.Load(), total.deletions.Load())
+	t.Logf("%d operations, %d offers, %d holds by asking, %d expiries, %d foreign holds, %d deletions, %d of them of a pause",
+		total.ops.Load(), total.offers.Load(), total.grants.Load(), total.expiries.Load(), total.foreign.Load(), total.deletions.Load(), total.evictedPauses.Load())
 }
 
 // runHistories runs histories of one seed until one fails, and returns its failure.
@@ -99,6 +100,10 @@ func TestTheModelFindsWrongScripts(t *testing.T) {
 		"a fast release wakes nobody":           {"(simple or '0') ~= '0'", "true"},
 		"an older run replaces the last run":    {"then run, other = other, run end", "then end"},
 		"a failed run hides the last success":   {"if success(other) > success(run)", "if false"},
+		"an eviction ends a pause":              {"value = evicted or value", "evicted, left = nil, nil"},
+		"an expired pause comes back":           {"till > now and is_lasting() then return string.match(holder, '^%S+'), till - now", "is_lasting() then return string.match(holder, '^%S+'), math.abs(till - now) + 1"},
+		"a pause needs no history":              {"till > now and is_lasting()", "till > now"},
+		"a run outlasts its key":                {"exclusive %d+ detached ", "exclusive %d+ "},
 		"a fast release hides the last success": {"string.find(ARGV[2], ':0 ', 1, true)", "true"},
 	} {
 		if !strings.Contains(sourceOf(takeScript)+sourceOf(releaseScript), m.old) {
@@ -124,7 +129,7 @@ func TestTheModelFindsWrongScripts(t *testing.T) {
 }
 
 // stats counts what the histories went through.
-type stats struct{ ops, offers, grants, expiries, foreign, deletions atomic.Int64 }
+type stats struct{ ops, offers, grants, expiries, foreign, deletions, evictedPauses atomic.Int64 }
 
 // history is one lock, in Redis and in the model.
 type history struct {
@@ -139,6 +144,8 @@ type history struct {
 	tokens     []string
 	modes      []backend.Mode
 	kinds      map[string]backend.OwnerKind
+	lasting    bool     // the lock has a history that doesn't expire
+	pause      uint64   // the fencing token of the last pause, which outlasts its key
 	told       []string // messages that the model sent in this operation
 	log        []string
 	stats      *stats
@@ -161,6 +168,9 @@ func newHistory(t *testing.T, addr string, random *rand.Rand, s *stats) *history
 	h.keys, _ = h.b.keys(h.name, "")
 	h.sub = h.b.client().Subscribe(t.Context(), h.marker())
 	h.confirm()
+	if random.IntN(2) == 0 {
+		h.keepHistory()
+	}
 	for range 5 {
 		token := uuid.NewString()
 		h.tokens = append(h.tokens, token)
@@ -173,6 +183,14 @@ func newHistory(t *testing.T, addr string, random *rand.Rand, s *stats) *history
 		}
 	}
 	return h
+}
+
+// keepHistory makes the lock that of a periodic job.
+func (h *history) keepHistory() {
+	h.lasting = true
+	if _, err := schedule.SwapAlarms(h.t.Context(), h.b, h.name, nil, []byte("{}")); err != nil {
+		h.fail("history: %v", err)
+	}
 }
 
 func (h *history) close() {
@@ -206,6 +224,10 @@ func (h *history) run(steps int) {
 		h.tokens, ops = h.tokens[:1], []func(){h.take, h.release}
 	case 1: // three or more holders at once, which mixed modes almost never reach
 		h.modes, ops = []backend.Mode{{Kind: backend.Shared}}, []func(){h.take, h.take, h.take, h.renew, h.release, h.pass}
+	case 2: // a job and its pause on a full server
+		h.tokens, h.modes = h.tokens[:2], h.modes[:1]
+		h.kinds[h.tokens[0]] = backend.Detached
+		ops = append(ops, h.take, h.renew, h.evict, h.evict, h.evict, h.evict)
 	}
 	for range steps {
 		h.told = nil
@@ -322,6 +344,9 @@ func (h *history) claim(queueTTL time.Duration) {
 	switch {
 	case err == nil:
 		h.stats.grants.Add(1)
+		if h.lasting && m.Kind == backend.Exclusive && h.kinds[token] == backend.Detached {
+			h.pause = got.Fence
+		}
 		h.expect("held", r.status)
 		h.expect(got.Fence, r.fence)
 		h.near(got.Expires.Sub(now), r.left)
@@ -477,6 +502,10 @@ func (h *history) foreign() {
 		return // a hold ended about when SET ran
 	}
 	h.log = append(h.log, fmt.Sprintf("foreign %v", ok))
+	if ok && h.isPaused() { // it can't see an evicted pause, and the model has no room for both
+		h.over = true
+		return
+	}
 	h.expect(len(h.rec.Holders) == 0, ok)
 	if ok {
 		h.stats.foreign.Add(1)
@@ -498,16 +527,29 @@ func (h *history) expiry() record.Time {
 	return record.Time(at.Milliseconds()) * 1000
 }
 
-// remove deletes the lock, as somebody might by hand.
+// isPaused reports whether the holder is an exclusive dlock acquire on a lock with a lasting history.
+func (h *history) isPaused() bool {
+	return len(h.rec.Holders) == 1 && h.pause != 0 && h.rec.Holders[0].Fence == h.pause
+}
+
+// remove sometimes deletes the lock, as somebody might by hand.
 func (h *history) remove() {
-	if h.random.IntN(3) > 0 {
-		return
+	if h.random.IntN(3) == 0 {
+		h.evict()
 	}
+}
+
+// evict deletes the key of the lock. That ends every lease but a pause.
+func (h *history) evict() {
 	if err := h.b.client().Del(h.t.Context(), h.keys[keyLock]).Err(); err != nil {
 		h.fail("DEL: %v", err)
 	}
 	h.stats.deletions.Add(1)
 	h.log = append(h.log, "DEL")
+	if h.isPaused() {
+		h.stats.evictedPauses.Add(1)
+		return
+	}
 	h.rec.Holders = slices.DeleteFunc(h.rec.Holders, func(o record.Holder) bool { return o.Offered })
 	h.rec.RemoveCrashed(func(record.Holder) bool { return true })
 }

@@ -11,5 +11,6 @@ local left = extend(token, ttl, kind == 'run' and before == ARGV[3])
 clean()
 keep(name, left)
 if flag == 'offered' or before ~= ARGV[3] then store_holder(token, record, '-', ARGV[3]) end
+if pause_end() then note_pause(left) end
 save()
 return { 'held', micros, number or '0', left }

@@ -11,6 +11,7 @@ if witness == '1' then return { 'withdrawn', micros } end
 
 -- The witness stays until the release, since this answer may get lost.
 local function answer_held(number, left)
+  note_pause(left)
   save()
   return { 'held', micros, number, left, last or '', tracked or '' }
 end
