@@ -292,3 +292,41 @@ func TestRestoreLosesNoLineOfADaemon(t *testing.T) {
 		}
 	})
 }
+
+func TestOtherLogWithASimilarNameIsNoCopy(t *testing.T) {
+	each(t, map[string]string{"numbered": "job[2.log", "with a suffix": "job[.log.err"}, func(t *testing.T, name string) {
+		path := oldLog(t, "monday\n")
+		f := start(t, path)
+		check(t, os.WriteFile(filepath.Join(filepath.Dir(path), name), []byte("another job\n"), 0o600))
+		erase(t, f, "warning\n")
+		finish(t, f)
+		mustMatch(t, path, earlierLines+restoredLine+`warning\n`+endLine)
+	})
+}
+
+func TestRunThatBeganAfterTheErasureHasNoEarlierRuns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		path := oldLog(t, "monday\n")
+		first := start(t, path)
+		erase(t, first, "warning\n")
+		time.Sleep(2 * lookEvery)
+		second := start(t, path)
+		erase(t, second, "error\n")
+		finish(t, second)
+		finish(t, first)
+		mustMatch(t, path, earlierLines+restoredLine+`warning\n`+startLine+restoredLine+`error\n`+endLine+endLine)
+	})
+}
+
+// dlock can't hide its own reads of another user's log, and with relatime, Linux only shows the first read after a write.
+func TestOwnReadHidesNoRotation(t *testing.T) {
+	f := start(t, oldLog(t, "monday\n"))
+	defer finish(t, f)
+	before := stat(f.reader)
+	readLater := unix.NsecToTimespec(before.Ctim.Nano() + int64(time.Hour))
+	check(t, unix.UtimesNano(descriptorPath(f.output), []unix.Timespec{readLater, before.Mtim}))
+	defer watchRotation(f).stopWatching()
+	if now := stat(f.reader); now.Atim.Nano() > now.Ctim.Nano() {
+		t.Error("the next read would leave the access time as it is")
+	}
+}

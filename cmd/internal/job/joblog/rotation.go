@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"time"
+	"unicode/utf8"
 
 	"golang.org/x/sys/unix"
 )
@@ -22,6 +23,7 @@ const (
 // has emptied a file, but a rotation reads the log first, and usually leaves a copy beside it.
 type rotation struct {
 	log     *os.File
+	opening string // the first bytes of the log
 	started time.Time
 	since   time.Time   // an older copy can't have the lines that dlock remembers. It is on the file system's clock
 	wasRead func() bool // between the start and its first call
@@ -30,9 +32,14 @@ type rotation struct {
 
 // watchRotation looks for these signs until stopWatching is called, or the log is closed.
 func watchRotation(f *File) *rotation {
+	opening := readOpening(f.reader)
 	start := stat(f.reader)
+	if start.Atim.Nano() > start.Ctim.Nano() { // we couldn't hide our reads, and Linux would show no further one
+		_ = unix.Utimes(descriptorPath(f.output), nil)
+		start = stat(f.reader)
+	}
 	ctx, cancel := context.WithCancel(context.Background())
-	r := &rotation{log: f.reader, started: time.Now(), cancel: cancel}
+	r := &rotation{log: f.reader, opening: opening, started: time.Now(), cancel: cancel}
 	r.since = slices.MaxFunc([]time.Time{f.lastWrite, changeTime(start).Add(-copyTime)}, time.Time.Compare)
 	// Linux updates the access time at the first read after a write, unless the file system is mounted with noatime.
 	r.wasRead = sync.OnceValue(func() bool { return stat(r.log).Atim != start.Atim })
@@ -74,9 +81,24 @@ func (r *rotation) leftCopy() bool {
 	entries, _ := os.ReadDir(dir)
 	return slices.ContainsFunc(entries, func(entry os.DirEntry) bool {
 		var st unix.Stat_t
-		return namesCopy(entry.Name(), name) && unix.Stat(dir+entry.Name(), &st) == nil && !changeTime(st).Before(r.since)
+		return namesCopy(entry.Name(), name) && unix.Stat(dir+entry.Name(), &st) == nil && !changeTime(st).Before(r.since) &&
+			!r.hasOtherText(dir+entry.Name())
 	})
 }
+
+// hasOtherText reports whether a file is neither compressed nor begins like the log, as with db2.log beside db.log.
+func (r *rotation) hasOtherText(path string) bool {
+	other, err := os.OpenFile(path, os.O_RDONLY|unix.O_NONBLOCK, 0)
+	if err != nil {
+		return false
+	}
+	defer other.Close()
+	hideReads(other)
+	opening := readOpening(other)
+	return opening == "" || (utf8.ValidString(opening) && !strings.HasPrefix(r.opening, opening))
+}
+
+func readOpening(f *os.File) string { return read(f, 0, min(sizeOf(f), 128)) }
 
 // namesCopy reports whether name is one that a rotation gives to a copy of the log, such as job.log.old or job-20270105.log.
 func namesCopy(name, log string) bool {
