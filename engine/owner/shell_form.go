@@ -14,7 +14,10 @@ func runsOnly(args []string, program string) bool {
 	if len(args) == 0 || !slices.Contains(shells, filepath.Base(args[0])) {
 		return false
 	}
-	source, _ := operand(args[1:]) // the name of a script reads like a call of that script
+	source, found := operand(args[1:])
+	if !found || !slices.ContainsFunc(args[:slices.Index(args, source)], isCommandOption) {
+		return false
+	}
 	source = strings.ToValidUTF8(source, "_")
 	script, err := syntax.NewParser().Parse(strings.NewReader(source), "")
 	if err != nil || len(script.Stmts) != 1 {
@@ -30,6 +33,11 @@ func runsOnly(args []string, program string) bool {
 		}
 	}
 	return true
+}
+
+// isCommandOption reports whether arg is -c, alone or as in -ec.
+func isCommandOption(arg string) bool {
+	return strings.HasPrefix(arg, "-") && !strings.HasPrefix(arg, "--") && strings.Contains(arg, "c")
 }
 
 // runsScript reports whether a call makes the shell itself run further commands.

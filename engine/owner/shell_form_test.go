@@ -48,6 +48,7 @@ func TestShellsOfADockerfile(t *testing.T) {
 		{[]string{"/bin/bash", "--login", "-euxo", "pipefail", "-c", job}, true},
 		{[]string{"/bin/sh", "/start.sh", "-c", job}, false},
 		{[]string{"/bin/sh"}, false},
+		{[]string{"/bin/sh", "/usr/local/bin/dlock", "run", "j", "-c", "job"}, false},
 		{[]string{"supervisor", "-c", job}, false},
 		{nil, false},
 	} {
