@@ -107,6 +107,18 @@ func TestHistoryIsListedAgainAfterTheIndexWasLost(t *testing.T) {
 	})
 }
 
+func TestSkippedStartListsItsHistoryAgain(t *testing.T) {
+	each(t, "redis redlock", func(s *service) {
+		b := s.open()
+		s.keep(b, "j", false)
+		s.do("del", indexKey)
+		s.keep(b, "other", false)
+		if s.loadPeriod(b, "j").Keep == nil {
+			s.Error("the missing entry went unnoticed")
+		}
+	})
+}
+
 func TestNamesWithAnIDDoNotFillTheServer(t *testing.T) {
 	each(t, all, func(s *service) {
 		b := s.open()
