@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/cmd/internal/show/status"
 )
 
@@ -102,24 +103,36 @@ func TestFailureThatEndsDuringTheCheckIsToldOnce(t *testing.T) {
 	}
 }
 
+// A past failure may only replace a confirmed finding if it gets told instead.
 func TestPastFailureHidesNoOtherFinding(t *testing.T) {
-	kept := func(lock string, kind status.Kind) status.Checked {
-		return jobSucceeded.Keeping([]status.Finding{{Lock: lock, Kind: kind}})
-	}
+	missed := jobSucceeded.Keeping([]status.Finding{{Lock: "job", Kind: status.Missed, Text: "missed"}})
 	for name, c := range map[string]struct {
-		seen      status.Checked
-		told      seconds
-		inFinding bool
+		first, second status.Checked
+		past          status.PastFailure
+		endedAfter    time.Duration // from memory.Told
+		readOnly      bool
 	}{
-		"the memory is new":               {seen: kept("job", status.Failed)},
-		"another job of the lock fails":   {seen: jobFailed, told: 1},
-		"another lock has failed":         {seen: kept("other", status.Failed), told: 1},
-		"the job was missed":              {seen: kept("job", status.Missed), told: 1},
-		"the past failure won't get told": {seen: kept("job", status.Failed), told: 1, inFinding: true},
+		"a crash is dated at the run's start":  {jobFailed, jobSucceeded, status.PastFailure{Lock: "job"}, -time.Second, false},
+		"a second failed start doesn't count":  {jobFailed, jobSucceeded, status.PastFailure{Lock: "job"}, 0, false},
+		"another finding stands for it":        {jobFailed, jobSucceeded, status.PastFailure{Lock: "job", InFinding: true}, time.Second, false},
+		"it belongs to another lock":           {jobFailed, jobSucceeded, status.PastFailure{Lock: "other"}, time.Second, false},
+		"it belongs to the lock's other job":   {jobFailed, jobFailed, status.PastFailure{Lock: "job"}, time.Second, false},
+		"the finding is no failure":            {missed, jobSucceeded, status.PastFailure{Lock: "job"}, time.Second, false},
+		"the check falls back on a new memory": {jobFailed, jobSucceeded, status.PastFailure{Lock: "job"}, time.Second, true},
 	} {
-		c.seen.PastFailures = []status.PastFailure{{Lock: "job", Ended: time.Unix(2, 0), InFinding: c.inFinding}}
-		if n, _ := (observation{Checked: c.seen, now: 3}).compare(memory{Told: c.told}); len(n.alarms) != 1 {
-			t.Errorf("%s: %+v", name, n)
-		}
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(f *fleet) {
+				f.shared.text = memory{Greeted: 1, Told: seconds(time.Now().Unix())}.encode()
+				c.past.Ended = time.Now().Add(c.endedAfter)
+				c.second.PastFailures = []status.PastFailure{c.past}
+				time.Sleep(time.Minute)
+				f.checkWhileChanging(c.first, c.second, func() {
+					if c.readOnly {
+						f.shared.lockErr = backend.ErrDenied
+					}
+				})
+				contains(t, strings.Join(f.inbox, ""), "dlock: 1 new alarm")
+			})
+		})
 	}
 }

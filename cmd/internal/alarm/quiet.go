@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"slices"
+	"time"
 
 	"github.com/dlock/dlock/cmd/internal/show/status"
 )
@@ -37,6 +38,11 @@ func (c Check) tryQuietly(ctx context.Context) (seen status.Checked, confirmed [
 func (n news) ofLocks() (found []status.Finding) {
 	for _, f := range slices.Concat(n.alarms, n.changed) {
 		found = append(found, f.findings...)
+	}
+	if n.told != 0 {
+		for i := range found {
+			found[i].ToldUntil = time.Unix(int64(n.told), 0)
+		}
 	}
 	return slices.DeleteFunc(found, func(f status.Finding) bool { return f.Lock == "" })
 }

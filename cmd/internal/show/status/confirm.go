@@ -58,9 +58,6 @@ func (f Finding) isCertain() bool { return f.Kind != Crashed && f.Kind != Proble
 func (c Checked) Keeping(earlier []Finding) Checked {
 	current := byLock(c.Findings)
 	gone := slices.DeleteFunc(slices.Clone(earlier), func(f Finding) bool { return slices.ContainsFunc(current[f.Lock], f.isCoveredBy) })
-	for i := range gone {
-		gone[i].Kept = true
-	}
 	c.Findings = groupedByLock(slices.Concat(c.Findings, gone))
 	return c
 }
