@@ -5,6 +5,8 @@ import (
 	"runtime"
 	"sync"
 	"syscall"
+
+	"golang.org/x/sys/unix"
 )
 
 // StartChild starts cmd so that the kernel kills it when this process dies. What counts as
@@ -30,3 +32,10 @@ var starter = sync.OnceValue(func() chan<- func() {
 	}()
 	return work
 })
+
+// awaitStop returns once all threads of a child have stopped, or it has ended. On a busy machine, they can go on answering
+// requests for some milliseconds after SIGSTOP.
+func awaitStop(pid int) {
+	for unix.Waitid(unix.P_PID, pid, nil, unix.WSTOPPED|unix.WEXITED|unix.WNOWAIT, nil) == unix.EINTR {
+	}
+}

@@ -67,7 +67,10 @@ func (d *Daemon) Kill() {
 }
 
 // Stop freezes the process: its connections stay open and nothing answers.
-func (d *Daemon) Stop() { d.signal(syscall.SIGSTOP) }
+func (d *Daemon) Stop() {
+	d.signal(syscall.SIGSTOP)
+	awaitStop(d.PID())
+}
 
 // Cont lets a frozen process go on.
 func (d *Daemon) Cont() { d.signal(syscall.SIGCONT) }

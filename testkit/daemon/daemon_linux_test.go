@@ -52,3 +52,17 @@ func TestDaemonIsNotInTheProcessGroupOfTheTest(t *testing.T) {
 		t.Errorf("the daemon is in group %d (%v), and the test in %d", group, err, syscall.Getpgrp())
 	}
 }
+
+func TestStopWaitsForTheDaemon(t *testing.T) {
+	d := daemon.Start(t, filepath.Join(t.TempDir(), "log"), "/bin/sleep", "1000")
+	for range 200 {
+		d.Stop()
+		d.Stop() // a second call must not wait for another stop
+		if p, err := proc.Get(d.PID()); err != nil || !p.Stopped {
+			t.Fatalf("%+v is still running: %v", p, err)
+		}
+		d.Cont()
+	}
+	d.Kill()
+	d.Stop() // nor for a process that is gone
+}
