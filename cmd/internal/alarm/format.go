@@ -5,10 +5,15 @@ import (
 	"sort"
 	"strings"
 	"sync"
+	"unicode/utf8"
 )
 
 // mostBytes is the size of the longest message. Discord takes 2,000 characters, and ntfy 4,096 bytes.
 const mostBytes = 1900
+
+// maxLine keeps a line below the 998 bytes that mail allows, even if a script adds a prefix. Exim accepts a longer line and
+// bounces the message later, so the check would count it as delivered.
+const maxLine = 900
 
 // Format says how a receiver takes a message.
 type Format int
@@ -45,4 +50,31 @@ func shorten(s string, fits func(string) bool) string {
 	}
 	cut := func(n int) string { return strings.ToValidUTF8(s[:n], "") + "…" }
 	return cut(sort.Search(len(s), func(n int) bool { return !fits(cut(n + 1)) }))
+}
+
+// fold ends each line of a message with a line break, and continues those longer than maxLine on further lines.
+func fold(message string) string {
+	const indent = "  " // at the start of a line, mail programs may take "~" for a command and "." for the end
+	var folded strings.Builder
+	for line := range strings.SplitSeq(message, "\n") {
+		for len(line) > maxLine {
+			end := foldPoint(line)
+			folded.WriteString(line[:end] + "\n")
+			line = indent + strings.TrimPrefix(line[end:], " ")
+		}
+		folded.WriteString(line + "\n")
+	}
+	return folded.String()
+}
+
+// foldPoint returns where to break a long line: between words if that fills half of it, and otherwise between characters.
+func foldPoint(line string) int {
+	if space := strings.LastIndexByte(line[:maxLine+1], ' '); space > maxLine/2 {
+		return space
+	}
+	end := maxLine
+	for end > maxLine-utf8.UTFMax && !utf8.RuneStart(line[end]) {
+		end--
+	}
+	return end
 }

@@ -8,8 +8,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-	"unicode"
-	"unicode/utf8"
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/cmd/internal/show/status"
@@ -86,14 +84,10 @@ func TestAnyMessageFits(t *testing.T) {
 }
 
 func checkMessage(message string, format Format, n news) error {
-	sent := format.encode(message)
-	if len(sent) > 1900 {
-		return fmt.Errorf("%d bytes", len(sent))
+	if err := checkLimits(message, format, 1900); err != nil {
+		return err
 	}
-	if !utf8.ValidString(sent) || strings.ContainsFunc(sent, func(r rune) bool { return r != '\n' && !unicode.IsPrint(r) }) {
-		return fmt.Errorf("it is not clean text: %q", sent)
-	}
-	if markup := markupIn(sent); format == Slack && markup != "" {
+	if markup := markupIn(format.encode(message)); format == Slack && markup != "" {
 		return fmt.Errorf("markup %q", markup)
 	}
 	subject, body, _ := strings.Cut(message, "\n")
