@@ -65,7 +65,7 @@ func TestWaiterDoesNotProlongAnEvictedPause(t *testing.T) {
 			j := newPeriodicJob(t)
 			h := j.take(pauseOf(time.Hour))
 			waiter := j.newWaiter()
-			j.clock.Set(50 * time.Minute)
+			j.setClock(50 * time.Minute)
 			for range 2 {
 				j.mustWait(waiter)
 				redistest.EvictAll(t, j.server)
@@ -73,7 +73,7 @@ func TestWaiterDoesNotProlongAnEvictedPause(t *testing.T) {
 			if end == "released" {
 				backendtest.MustRelease(t, h)
 			} else {
-				j.clock.Set(61 * time.Minute)
+				j.setClock(61 * time.Minute)
 			}
 			if _, err := waiter.Try(t.Context()); err != nil {
 				t.Fatalf("%v; holders: %+v", err, backendtest.InspectOne(t, j.b, "job").Holders)
