@@ -32,8 +32,9 @@ type Checker interface {
 }
 
 // MovesLocks ends a hint that suggests another server, database or directory for locks that are already in use.
-// Jobs in the old and the new place don't exclude each other.
-const MovesLocks = ". That moves the locks and forgets earlier runs, so switch all hosts and users while no job is running"
+// Jobs in the old and the new place don't exclude each other, and the new place knows no earlier runs until they're copied.
+const MovesLocks = ". That moves the locks, so switch all hosts and users while no job is running, " +
+	"and copy their history first, as in docs/backends/README.md#move-to-another-lock-service"
 
 // Good returns a check without a problem.
 func Good(name, format string, args ...any) Check {

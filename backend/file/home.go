@@ -66,7 +66,7 @@ func chooseHome(uid int, own, former string) (string, risk) {
 		what: fmt.Sprintf("using the existing locks in %s because of HOME, but this account's home is %s, "+
 			"so jobs with a different HOME are not excluded", existing, own),
 		remedy: "while no job runs, move that directory to " + text.ShellQuote(filepath.Join(own, userDir)) +
-			". If both exist, rename the first one instead, and expect its earlier runs to be forgotten",
+			". If both exist, take its history to the second one with dlock copy, and then rename the first one instead",
 	}
 }
 

@@ -39,6 +39,6 @@ func (o *Options) checkPath() []backend.Check {
 		return nil
 	}
 	return []backend.Check{backend.Problem("path", backend.Warn,
-		"use "+meant+" with your login and options. That moves the locks, so switch all hosts while no job runs; earlier runs are forgotten",
+		"use "+meant+" with your login and options"+backend.MovesLocks,
 		"the backend URL has a path before its last server, so dlock takes the servers after it for part of the path")}
 }

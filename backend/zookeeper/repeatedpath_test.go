@@ -33,7 +33,7 @@ func TestPathAfterEachServer(t *testing.T) {
 		if node := backend.Locate(b, "j")[1].Value; node != c.node {
 			t.Errorf("%s: the lock is %s, want %s", c.url, node, c.node)
 		}
-		advises := strings.Contains(warning, "use "+c.meant+" ") && strings.Contains(warning, "switch all hosts while no job runs")
+		advises := strings.Contains(warning, "use "+c.meant+" ") && strings.Contains(warning, backend.MovesLocks)
 		if (c.meant == "" && warning != "") || (c.meant != "" && !advises) || strings.Contains(warning, "secret") {
 			t.Errorf("%s: the warning is %q, want one with %q", c.url, warning, c.meant)
 		}
