@@ -96,11 +96,11 @@ func TestWarningsLeaveTheOtherChecksAlarmsAlone(t *testing.T) {
 	f.send(oldFirst)
 }
 
-// The release ends the alarm of a flaky job sooner than today's dlock, which must not raise it again without a new failure.
+// Both releases keep the alarm of a flaky job open until its last failure is an hour old, and only one of them ends it.
 func TestAlarmOfAFlakyJobDoesNotFlap(t *testing.T) {
 	t.Parallel()
 	f := newHalfUpgraded(t)
-	both, upgraded := []host{f.now, f.before}, []host{f.now}
+	both := []host{f.now, f.before}
 	next := func(code int, command string) {
 		f.pass(19 * time.Minute)
 		f.now.want(code, "run", "--once-per=20m", "sync", command)
@@ -117,10 +117,9 @@ func TestAlarmOfAFlakyJobDoesNotFlap(t *testing.T) {
 	next(0, "true")
 	f.send(both)
 	next(0, "true") // the first failure is now more than an hour old
-	f.send(upgraded)
-	if f.before.program == today {
-		return // this clone lacks the release
-	}
+	f.send(both)
+	next(0, "true")
+	next(0, "true")
 	f.send(both, "1 recovered")
 	next(1, "false")
 	f.send(both, "1 new alarm")
