@@ -1,0 +1,34 @@
+package lint
+
+import (
+	"slices"
+
+	"mvdan.cc/sh/v3/syntax"
+)
+
+// harmlessPrograms may well run on every host after a job and its ";". A second call of dlock has its own lock.
+const harmlessPrograms = "dlock : true cd exit test [ echo printf logger date hostname sleep systemctl service"
+
+// isHarmless reports whether a statement is unlikely to be a part of the job before it. It also looks into each $(…).
+func (s *search) isHarmless(statement *syntax.Stmt) bool {
+	for node := range syntax.Preorder(statement) {
+		if inner, ok := node.(*syntax.Stmt); ok && s.mayDoWork(inner) {
+			return false
+		}
+	}
+	return true
+}
+
+// mayDoWork looks at a statement's own command and redirections, and not at the statements inside it.
+func (s *search) mayDoWork(statement *syntax.Stmt) bool {
+	c := call{args: []string{":"}} // what a mere assignment or redirection amounts to
+	if command, ok := statement.Cmd.(*syntax.CallExpr); ok {
+		if args := s.variables.arguments(command.Args); len(args) > 0 {
+			c = call{args: args, variables: s.variables}.unwrapped()
+		}
+	}
+	reloads := len(c.args) > 1 && c.args[len(c.args)-1] == "reload" // as in nginx -s reload
+	isHarmless := among(harmlessPrograms, c.program()) || reloads
+	emptiesData := among(": true", c.program()) && s.replacedBy(statement) == dataContent
+	return !isHarmless || emptiesData || slices.ContainsFunc(statement.Redirs, s.namesData)
+}
