@@ -18,7 +18,7 @@ func TestOnlyATypedPauseIsRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, text := range map[string]string{
-		"crontab": "echo '0 2 * * * dlock run --backend file://" + term.dir + "/jobs paused true'",
+		"crontab": "echo '0 2 * * * dlock run --backend file://" + term.dir + "/locks --namespace staging paused true'",
 		"plain":   acquire + "; exit",
 		"jobs":    "set -m; " + acquire + "; exit",
 		"wrapper": "exec " + acquire,
@@ -39,5 +39,12 @@ func TestOnlyATypedPauseIsRefused(t *testing.T) {
 	for _, command := range []string{acquire, "token=$(" + acquire + ")", "true | " + acquire} {
 		term.typed(command + "; echo code=$?.\n")
 		term.await("would not pause", "dlock acquire --backend file://", "code=64.", prompt)
+	}
+
+	term.typed("export DLOCK_BACKEND=file://$PWD/locks; dlock acquire paused; echo code=$?.\n")
+	term.await("would not pause", "--namespace staging", "code=64.", prompt)
+	for _, flag := range []string{"--namespace staging", "--backend $DLOCK_BACKEND"} {
+		term.typed("dlock acquire " + flag + " paused; echo code=$?.\n")
+		term.await("code=0.", prompt)
 	}
 }
