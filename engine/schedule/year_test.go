@@ -24,6 +24,7 @@ type service struct {
 	lastStart time.Time
 	tokens    int
 	host      string
+	user      string
 	holders   []backend.Holder
 
 	lastJob  *Job // of run
@@ -67,7 +68,7 @@ type attempt struct {
 func (s *service) job(a attempt) *Job {
 	s.tokens++
 	s.Now = a.asked.Add(a.waited)
-	req := backend.Request{Token: strconv.Itoa(s.tokens), Owner: backend.Owner{Host: s.host}}
+	req := backend.Request{Token: strconv.Itoa(s.tokens), Owner: backend.Owner{Host: s.host, User: s.user}}
 	return &Job{
 		recordRef: recordRef{store: s}, inspect: s.inspect, limit: 10 * time.Second,
 		request: a.request(req, []string{a.command}, a.asked.Add(a.skew)), waited: func() time.Duration { return a.waited },
