@@ -39,7 +39,7 @@ func findClients(pids []int) (clients []Named) {
 		if name := proc.ShortName(pids[i]); !isClient(pids[i], name) {
 			pids = append(pids, childrenOf(pids[i])...)
 		} else if p, err := proc.Get(pids[i]); err == nil && !p.Zombie {
-			clients = append(clients, Named{p.PID, name})
+			clients = append(clients, Named{PID: p.PID, Command: name})
 		}
 	}
 	return clients

@@ -23,7 +23,7 @@ func (j killedInSearch) over() bool {
 func TestClientIsReportedIfTheGuardKillsFirst(t *testing.T) {
 	c := &Command{guard: &Guard{pid: os.Getpid()}, events: make(chan Event, 1)}
 	l := &loop{Command: c, job: killedInSearch{command: c}}
-	l.stop.clients = []Named{{os.Getpid(), "docker"}}
+	l.stop.clients = []Named{{PID: os.Getpid(), Command: "docker"}}
 	l.step()
 	close(c.events)
 	if e := <-c.events; e.Kind != OnlyClient {

@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"cmp"
 	"syscall"
 	"time"
 
@@ -38,15 +39,20 @@ const (
 // Named is a process with the name of its program.
 type Named struct {
 	PID     int
-	Command string
+	Command string // the name of its executable, or "" if that is hidden
+	Title   string // what it calls itself. Only a terminal may show that
 }
+
+// Program returns a name for the process that may leave this host.
+func (n Named) Program() string { return cmp.Or(n.Command, "an unknown program") }
 
 // reportOn reports an event about the processes in list that still run. If all have ended, it reports nothing, and
 // returns false. Without /proc, all count as running.
 func (c *Command) reportOn(list []proc.Process, e Event) bool {
 	for _, p := range list {
-		if name := proc.Name(p.PID); p.Start == 0 || unchanged(p) {
-			e.Processes = append(e.Processes, Named{p.PID, name})
+		named := Named{PID: p.PID, Command: proc.ExecutableName(p.PID), Title: proc.Title(p.PID)}
+		if p.Start == 0 || unchanged(p) {
+			e.Processes = append(e.Processes, named)
 		}
 	}
 	if len(e.Processes) == 0 {

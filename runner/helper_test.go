@@ -197,7 +197,7 @@ func find(command string) []proc.Process {
 func names(list []proc.Process) []Named {
 	var names []Named
 	for _, p := range list {
-		names = append(names, Named{p.PID, proc.Command(p.PID)})
+		names = append(names, Named{PID: p.PID, Command: proc.Command(p.PID)})
 	}
 	return names
 }

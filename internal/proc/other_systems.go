@@ -59,6 +59,11 @@ func (Process) Captured() (pipe os.FileInfo, captured bool) { return nil, false 
 // ReadsNull is unknown on this system.
 func (Process) ReadsNull() bool { return false }
 
+// workingDirectory returns our own, since this system doesn't tell. A script and the dlock that it calls share theirs.
+func workingDirectory(int) string { return "." }
+
+func openFiles(int) []string { return nil }
+
 // WriteStderr is not supported here.
 func WriteStderr(int, []byte) (int, error) { return 0, errors.ErrUnsupported }
 

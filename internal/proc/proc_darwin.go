@@ -97,4 +97,8 @@ func ShortName(pid int) string {
 	return unix.ByteSliceToString(info.Proc.P_comm[:])
 }
 
+// ExecutableName returns the beginning of the name of the file that a process runs. The kernel keeps it, whereas the process
+// can overwrite the path that Executable returns.
+func ExecutableName(pid int) string { return ShortName(pid) }
+
 func readProcArgs(pid int) ([]byte, error) { return unix.SysctlRaw("kern.procargs2", pid) }

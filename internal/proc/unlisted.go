@@ -50,3 +50,6 @@ func readProcArgs(int) ([]byte, error) { return nil, errUnknown }
 
 // ShortName is unknown on this system.
 func ShortName(int) string { return "" }
+
+// ExecutableName is unknown on this system.
+func ExecutableName(int) string { return "" }
