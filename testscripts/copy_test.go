@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/dlock/dlock/testkit/backendtest"
+	"github.com/dlock/dlock/testkit/postgrestest"
 	"github.com/dlock/dlock/testkit/redistest"
 )
 
@@ -73,6 +74,17 @@ func TestCopyTriesAWrongPasswordOnOneLockOnly(t *testing.T) {
 	out := tryDlock(t, 77, "copy", "-b", directoryWithJobs(t, 100), url)
 	if strings.Count(out, "error:") != 1 || strings.Contains(out, "s3cret") || relays[0].Requests() > 10 {
 		t.Errorf("after %d requests: %s", relays[0].Requests(), out)
+	}
+}
+
+func TestCopyWithinAnAccountsConnectionLimit(t *testing.T) {
+	t.Parallel()
+	server := postgrestest.Start(t)
+	server.Do("CREATE USER job PASSWORD 'pw' CONNECTION LIMIT 3", "GRANT ALL ON SCHEMA public TO job")
+	source, url := directoryWithJobs(t, 300), "postgres://job:pw@"+server.Addr()+"/d"
+	tryDlock(t, 0, "copy", "-b", source, url)
+	if listed := tryDlock(t, 0, "inspect", "-b", url); strings.Count(listed, "job-") != 300 {
+		t.Errorf("jobs are missing:\n%s", listed)
 	}
 }
 

@@ -1,11 +1,14 @@
 package upgrade
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/dlock/dlock/testkit/integration"
 )
+
+var nothingNew = regexp.MustCompile(`(?m)histories copied .*: 0(;|$)`)
 
 // TestCopyOfSamples copies what each release has stored to a directory, and from there to the same service. In "make test-all",
 // the latest release reads the result, and otherwise today's dlock does.
@@ -27,8 +30,12 @@ func TestCopyOfSamples(t *testing.T) {
 					server.restore(t, r.number, v)
 					between, to := "file://"+t.TempDir(), server.create(t, len(list)+r.number)
 					host{t, today, from}.want(busy, "copy", between) // each sample has holders
-					if _, _, said := (host{t, today, from}).try("copy", "-v", between); !strings.Contains(said, ": 0; already up to date") {
+					if _, _, said := (host{t, today, from}).try("copy", "-v", between); !nothingNew.MatchString(said) {
 						t.Errorf("a second copy should change nothing:\n%s", said)
+					}
+					if r.number == 1 { // 0.1.0 stored no runs
+						host{t, today, between}.want(usage, "copy", to)
+						return
 					}
 					host{t, today, between}.want(0, "copy", to)
 					readCopy(host{t, reader, to}, v)
