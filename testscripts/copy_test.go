@@ -13,6 +13,7 @@ import (
 	"github.com/dlock/dlock/testkit/backendtest"
 	"github.com/dlock/dlock/testkit/postgrestest"
 	"github.com/dlock/dlock/testkit/redistest"
+	"github.com/dlock/dlock/testkit/tairtest"
 )
 
 // tryDlock runs dlock, which must exit with code, and returns all that it has printed.
@@ -85,6 +86,20 @@ func TestCopyWithinAnAccountsConnectionLimit(t *testing.T) {
 	tryDlock(t, 0, "copy", "-b", source, url)
 	if listed := tryDlock(t, 0, "inspect", "-b", url); strings.Count(listed, "job-") != 300 {
 		t.Errorf("jobs are missing:\n%s", listed)
+	}
+}
+
+// dlock doctor advises this move.
+func TestCopyFromTairToRedisOnOneServer(t *testing.T) {
+	t.Parallel()
+	addr := tairtest.Start(t).Addr()
+	run := func(url string) string {
+		return tryDlock(t, 0, "run", "-q", "-b", url, "--once-per=30d", "job", "echo", "ran")
+	}
+	run("tair://" + addr)
+	tryDlock(t, 0, "copy", "-b", "tair://"+addr, "redis://"+addr)
+	if out := run("redis://"+addr) + run("tair://"+addr); out != "" {
+		t.Errorf("the job should skip on both: %s", out)
 	}
 }
 

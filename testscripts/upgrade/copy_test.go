@@ -11,7 +11,7 @@ import (
 var nothingNew = regexp.MustCompile(`(?m)histories copied .*: 0(;|$)`)
 
 // TestCopyOfSamples copies what each release has stored to a directory, and from there to the same service. In "make test-all",
-// the latest release reads the result, and otherwise today's dlock does.
+// the latest release reads the result, and otherwise today's dlock does. Servers get the earlier samples only with -all.
 func TestCopyOfSamples(t *testing.T) {
 	t.Parallel()
 	for _, s := range services {
@@ -25,6 +25,9 @@ func TestCopyOfSamples(t *testing.T) {
 				reader = list[len(list)-1].program(t)
 			}
 			for _, r := range list[s.since-1:] {
+				if s.name != "file" && !r.latest && !*all {
+					continue
+				}
 				t.Run(r.String(), func(t *testing.T) {
 					from, v := server.create(t, r.number), loadSample(t, r.file(s.name+".json"))
 					server.restore(t, r.number, v)
