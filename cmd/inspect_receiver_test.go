@@ -28,4 +28,7 @@ func TestCheckSurvivesWindowsLineEndings(t *testing.T) {
 		t.Errorf("it counts as another receiver: %s", <-messages)
 	}
 	h.want(0, "carriage return", "", "inspect", "--check", "--lint", "--notify", "/bin/cat\r")
+	h.want(0, "carriage return", "", "inspect", "--check", "--notify", "/bin/cat -u", "--lint\r")
+	h.want(0, "carriage return", "", "--log-format=text", "inspect", "--check", "--lint", "--notify", "/bin/cat -u", "nightly\r")
+	h.want(0, "carriage return", "", "inspect", "--check", "--lint", "--notify", "/bin/cat -", "\r") // the line ends with a blank
 }
