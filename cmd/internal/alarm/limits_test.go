@@ -47,10 +47,13 @@ func randomDrafts(random *rand.Rand, format Format) map[string]*draft {
 	first.Log = append(first.Log, "  | "+anyText())
 
 	var manyNames news
+	var lost loss
 	for i := range 20 + random.IntN(100) {
 		name := fmt.Sprint(randomText(random, namePieces, 30), i)
 		manyNames.alarms = append(manyNames.alarms, fault{topic{Lock: name}, []status.Finding{{Lock: name, Text: "failed"}}})
+		lost.jobs = append(lost.jobs, randomText(random, namePieces, 200))
 	}
+	lost.alarms = lost.jobs[:random.IntN(len(lost.jobs))]
 	outage := status.Finding{Kind: status.Unchecked, Text: anyText(), Hints: status.Hints{Service: anyText()}}
 	witnessed := entry{topic: topic{Lock: "job"}, Witness: Host{Name: anyText()}}
 	recovery := endedAlarm{entry: witnessed, how: recovered, lastRun: anyText()}
@@ -58,6 +61,7 @@ func randomDrafts(random *rand.Rand, format Format) map[string]*draft {
 		"alarms":            c.compose(n, nil),
 		"many names":        c.compose(manyNames, nil),
 		"test notification": c.compose(news{greeting: true}, nil),
+		"lost data":         c.compose(news{greeting: true, loss: lost, alarms: n.alarms[:random.IntN(len(n.alarms)+1)]}, nil),
 		"outage":            c.compose(news{alarms: faultsOf([]status.Finding{outage})}, nil),
 		"recovery":          c.compose(news{ended: []endedAlarm{recovery}}, nil),
 		"reminder":          c.compose(news{reminder: true, open: n.open, elsewhere: []entry{witnessed}}, nil),
