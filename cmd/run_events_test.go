@@ -24,16 +24,18 @@ func TestRefusedSignalsGiveOneWarningWithTheRemedy(t *testing.T) {
 
 func TestOnlyATerminalShowsTitles(t *testing.T) {
 	left := []runner.Named{{PID: 7, Command: "node", Title: "npm run sync"}, {PID: 8, Title: "worker-s3cret"}}
-	for terminal, want := range map[bool]string{
-		true:  "npm run sync (pid 7), worker-s3cret (pid 8)",
-		false: "node (pid 7), an unknown program (pid 8)",
+	type output struct{ terminal, ci bool }
+	for to, want := range map[output]string{
+		{terminal: true}:           "npm run sync (pid 7), worker-s3cret (pid 8)",
+		{terminal: true, ci: true}: "node (pid 7), an unknown program (pid 8)",
+		{}:                         "node (pid 7), an unknown program (pid 8)",
 	} {
 		var out strings.Builder
-		events := runEvents{ui: &ui.Printer{Out: &out, Terminal: terminal, Verbose: true}, opts: &jobOptions{}}
+		events := runEvents{ui: &ui.Printer{Out: &out, Terminal: to.terminal, CI: to.ci, Verbose: true}, opts: &jobOptions{}}
 		events.Runner(runner.Event{Kind: runner.Remaining, Processes: left})
 		events.ui.Flush()
 		if !strings.HasSuffix(out.String(), ": "+want+"\n") {
-			t.Errorf("on a terminal: %v: %s", terminal, &out)
+			t.Errorf("%+v: %s", to, &out)
 		}
 	}
 }
