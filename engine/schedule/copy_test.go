@@ -180,6 +180,22 @@ func TestSecondCopyBringsWhatHasFollowedAStart(t *testing.T) {
 	}
 }
 
+// An edited schedule gives the source's events another label than the first copy has stored.
+func TestSecondCopyKeepsAnEditedJobOne(t *testing.T) {
+	daily, weekly := cronIn(t, "0 2 * * *", time.UTC), cronIn(t, "0 2 * * 1", time.UTC)
+	from, to := &service{}, otherService()
+	from.mustRun(t, daily.at("2h"))
+	from.refuse(t, daily.at("26h"))
+	to.receiveAt(t, from, mondayPlus("27h"))
+	if ran, err := from.run(t.Context(), weekly.at("28h")); ran || err != nil {
+		t.Fatalf("ran %v, %v", ran, err)
+	}
+	to.receiveAt(t, from, mondayPlus("29h"))
+	if job := to.onlyJob(t, "60h"); job.Missed || !job.Blocked {
+		t.Errorf("the job must be blocked, and not missed: %s", to.Text)
+	}
+}
+
 func TestCopyCorrectsForTheClocks(t *testing.T) {
 	hourly := Options{Period: calendar.Every(time.Hour)}
 	for _, ahead := range []time.Duration{20 * time.Minute, -20 * time.Minute} {
