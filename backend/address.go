@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"fmt"
 	"net"
+	"net/netip"
 	"net/url"
 	"slices"
 	"strconv"
@@ -114,7 +115,7 @@ func (a *Address) readHosts(authority string, s Scheme) error {
 				continue
 			}
 			addr, ok := hostPort(host, s.Port)
-			if !ok {
+			if !ok || (len(a.Hosts) == 0 && at < 0 && mayStartWithLogin(host)) {
 				return InvalidURL("invalid host or port. Expected %s", s.Form)
 			}
 			a.Hosts, a.Logins = append(a.Hosts, addr), append(a.Logins, login)
@@ -161,6 +162,17 @@ func decodeCredential(text string) string {
 func invalidHost(host string) bool {
 	_, ok := hostPort(host, "1")
 	return !ok
+}
+
+// mayStartWithLogin recognizes USER:PASSWORD@HOST:PORT without its "@". It would pass for an IPv6 address without brackets,
+// and so the password would appear in every message.
+func mayStartWithLogin(host string) bool {
+	if strings.Count(host, ":") < 2 || strings.HasPrefix(host, "[") {
+		return false
+	}
+	_, whole := netip.ParseAddr(host)
+	_, withoutPort := netip.ParseAddr(host[:strings.LastIndexByte(host, ':')])
+	return whole != nil && withoutPort != nil
 }
 
 // hostPort returns host:port for a host that may lack its port.
