@@ -47,6 +47,7 @@ func TestLintFindsANotifyFileThatIsNotExpanded(t *testing.T) {
 	for _, file := range []string{"'$HOME/notify.url'", "$URLFILE"} {
 		h.write("crontab", "HOME="+h.dir+"\nURLFILE=$HOME/notify.url\nAT2 "+cronUser()+" dlock inspect --check --notify-file "+file+"\n")
 		h.want(1, "can't use its --notify-file", "", "lint")
+		h.want(1, "isn't expanded there", "", "lint")
 	}
 }
 
