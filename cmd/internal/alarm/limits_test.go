@@ -54,6 +54,7 @@ func randomDrafts(random *rand.Rand, format Format) map[string]*draft {
 		lost.jobs = append(lost.jobs, randomText(random, namePieces, 200))
 	}
 	lost.alarms = lost.jobs[:random.IntN(len(lost.jobs))]
+	lost.restarted = lost.jobs[len(lost.alarms):]
 	outage := status.Finding{Kind: status.Unchecked, Text: anyText(), Hints: status.Hints{Service: anyText()}}
 	witnessed := entry{topic: topic{Lock: "job"}, Witness: Host{Name: anyText()}}
 	recovery := endedAlarm{entry: witnessed, how: recovered, lastRun: anyText()}
