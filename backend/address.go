@@ -115,7 +115,7 @@ func (a *Address) readHosts(authority string, s Scheme) error {
 				continue
 			}
 			addr, ok := hostPort(host, s.Port)
-			if !ok || (len(a.Hosts) == 0 && at < 0 && mayStartWithLogin(host)) {
+			if !ok || mayStartWithLogin(host) {
 				return InvalidURL("invalid host or port. Expected %s", s.Form)
 			}
 			a.Hosts, a.Logins = append(a.Hosts, addr), append(a.Logins, login)
