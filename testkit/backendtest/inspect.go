@@ -80,7 +80,13 @@ func inspectWaiters(t *testing.T, e *env) {
 		owners = append(owners, req.Owner)
 		waiters = append(waiters, e.wait(t, req, i+1))
 	}
-	shown := inspectAll(t, e.client(t), "j").Waiters
+	// On MySQL, the first waiter isn't shown between two of its statements (docs/development/sql.md).
+	b := e.client(t)
+	var shown []backend.Waiter
+	Eventually(t, "inspect shows all waiters", func() bool {
+		shown = inspectAll(t, b, "j").Waiters
+		return len(shown) == len(waiters)
+	})
 	for i, w := range shown {
 		if w.Owner != owners[i] || w.Mode != modes[i] || w.Waiting < 0 {
 			t.Errorf("waiter %d: %+v, want %v, %+v", i, w, modes[i], owners[i])
