@@ -64,3 +64,12 @@ func TestRereadHiddenEndsEarly(t *testing.T) {
 		}
 	})
 }
+
+// Otherwise a waiter that was read later could seem to have waited longer than the one before it.
+func TestRereadEntriesShareOneTime(t *testing.T) {
+	first := []process{{id: 1, now: 10}, {id: 2, command: hiddenCommand, now: 10}}
+	later := []process{{id: 1, now: 20}, {id: 2, now: 20}}
+	if got := replaceHidden(first, later); !slices.Equal(got, later) {
+		t.Errorf("%v, want %v", got, later)
+	}
+}
