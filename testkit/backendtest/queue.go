@@ -13,20 +13,46 @@ import (
 	"github.com/dlock/dlock/backend"
 )
 
+// shortestTurn is the time after which some services let others overtake a waiter that hasn't taken the free lock, because
+// it may have crashed (docs/how-it-works.md). A paused server has the same effect.
+const shortestTurn = time.Second
+
+// waitersGetInInOrder starts again if a waiter was overtaken in a slow hand-over, which proves nothing either way.
 func waitersGetInInOrder(t *testing.T, e *env) {
-	h := e.acquire(t, Request("j", Exclusive))
-	var waiters []*Waiter
-	for i := range 5 {
-		waiters = append(waiters, e.wait(t, Request("j", Exclusive), i+1))
-	}
-	for i, next := range waiters {
-		MustRelease(t, h)
-		h = next.Hold(t)
-		for _, later := range waiters[i+1:] {
-			later.StillWaits(t)
+	Eventually(t, "five waiters get the lock in order", func() bool {
+		h := e.acquire(t, Request("j", Exclusive))
+		var waiters []*Waiter
+		for i := range 5 {
+			waiters = append(waiters, e.wait(t, Request("j", Exclusive), i+1))
 		}
-	}
-	MustRelease(t, h)
+		inOrder := true
+		for len(waiters) > 0 {
+			began := time.Now()
+			MustRelease(t, h)
+			next := firstAnswered(t, waiters)
+			if inOrder && next > 0 && time.Since(began) < shortestTurn {
+				t.Fatalf("a waiter has overtaken %d others", next)
+			}
+			inOrder = inOrder && next == 0
+			h = waiters[next].Hold(t)
+			waiters = slices.Delete(waiters, next, next+1)
+			for _, other := range waiters {
+				other.StillWaits(t)
+			}
+		}
+		MustRelease(t, h)
+		return inOrder
+	})
+}
+
+// firstAnswered waits until one of the waiters has its answer, and returns its index.
+func firstAnswered(t *testing.T, waiters []*Waiter) (i int) {
+	t.Helper()
+	Eventually(t, "a waiter's turn", func() bool {
+		i = slices.IndexFunc(waiters, func(w *Waiter) bool { return len(w.done) > 0 })
+		return i >= 0
+	})
+	return i
 }
 
 func writerIsNotStarved(t *testing.T, e *env) {
@@ -119,13 +145,8 @@ func waitingIsReportedOnce(t *testing.T, e *env) {
 // releaseInAnyOrder releases the lock once for each of two waiters, whichever gets it first.
 func releaseInAnyOrder(t *testing.T, a, b *Waiter) {
 	t.Helper()
-	select {
-	case r := <-a.done:
-		a.done <- r
-	case r := <-b.done:
-		b.done <- r
+	if firstAnswered(t, []*Waiter{a, b}) == 1 {
 		a, b = b, a
-	case <-time.After(Patience):
 	}
 	MustRelease(t, a.Hold(t))
 	MustRelease(t, b.Hold(t))
