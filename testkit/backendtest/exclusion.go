@@ -104,7 +104,7 @@ func manyContendersForSlots(t *testing.T, e *env) {
 			t.Errorf("%d holders of 3 slots", n)
 		}
 		// It also takes the time that holds need to overlap.
-		if list, err := b.Inspect(t.Context(), "j"); err != nil || len(list[0].Holders) > 3 {
+		if list, err := inspectPatiently(t.Context(), b, "j"); err != nil || len(list[0].Holders) > 3 {
 			t.Errorf("inspect: %+v, %v; want at most 3 holders", list, err)
 		}
 		inside.Add(-1)

@@ -259,11 +259,20 @@ func AwaitServer(t testing.TB, name string, server *daemon.Daemon, ready func() 
 // InspectOne inspects one lock, whose holders must be known.
 func InspectOne(t testing.TB, b backend.Backend, name string) backend.Status {
 	t.Helper()
-	list, err := b.Inspect(t.Context(), name)
+	list, err := inspectPatiently(t.Context(), b, name)
 	if err != nil || len(list) != 1 || list[0].Name != name || list[0].Err != nil {
 		t.Fatalf("inspect %q: %+v, %v", name, list, err)
 	}
 	return list[0]
+}
+
+// inspectPatiently outlasts an outage of Patience, like the requests of Request.
+func inspectPatiently(ctx context.Context, b backend.Backend, names ...string) (list []backend.Status, err error) {
+	Poll(Patience, func() bool {
+		list, err = b.Inspect(ctx, names...)
+		return ctx.Err() != nil || !backend.Retryable(err)
+	})
+	return list, err
 }
 
 // Secret stands in every password that URLs makes.

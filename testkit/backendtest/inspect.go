@@ -111,7 +111,7 @@ func inspectFree(t *testing.T, e *env) {
 		}
 	}
 	isFree()
-	if list, err := b.Inspect(t.Context()); err != nil || len(list) != 0 {
+	if list, err := inspectPatiently(t.Context(), b); err != nil || len(list) != 0 {
 		t.Errorf("inspect of nothing: %+v, %v", list, err)
 	}
 	e.free(t, Request("j", Exclusive))
@@ -124,11 +124,11 @@ func inspectLists(t *testing.T, e *env) {
 	for _, name := range names {
 		defer MustRelease(t, e.acquire(t, Request(name, Exclusive)))
 	}
-	list, err := b.Inspect(t.Context(), names...)
+	list, err := inspectPatiently(t.Context(), b, names...)
 	if got := namesOf(list); err != nil || !slices.Equal(got, names) {
 		t.Errorf("inspect of %q: %q, %v", names, got, err)
 	}
-	list, err = b.Inspect(t.Context())
+	list, err = inspectPatiently(t.Context(), b)
 	if got := sorted(namesOf(list)); err != nil || !slices.Equal(got, sorted(names)) {
 		t.Errorf("inspect of all: %q, %v; want %q", got, err, names)
 	}

@@ -54,7 +54,7 @@ func lastRun(t *testing.T, e *env) {
 	ended := &backend.Result{Took: 1500 * time.Millisecond}
 	mustEnd(t, first, ended)
 	mustRemember(t, "after a run", e.lastRunShown(t), "one", ended)
-	if list, err := e.client(t).Inspect(t.Context()); err != nil || len(list) != 1 || list[0].Name != "j" {
+	if list, err := inspectPatiently(t.Context(), e.client(t)); err != nil || len(list) != 1 || list[0].Name != "j" {
 		t.Errorf("inspect of all: %+v, %v; want the free lock with its last run", list, err)
 	} else {
 		mustRemember(t, "in the list", list[0].Last, "one", ended)

@@ -40,7 +40,7 @@ func namesNeverMeet(t *testing.T, e *env) {
 			t.Errorf("%q is shown as %+v", name, s)
 		}
 	}
-	list, err := other.Inspect(t.Context())
+	list, err := inspectPatiently(t.Context(), other)
 	if got, want := sorted(namesOf(list)), sorted(names()); err != nil || !slices.Equal(got, want) {
 		t.Errorf("inspect of all: %v\ngot  %q\nwant %q", err, got, want)
 	}
@@ -78,7 +78,7 @@ func namespacesNeverMeet(t *testing.T, e *env) {
 				t.Errorf("%q in %q is held by %+v", name, namespace, holder)
 			}
 		}
-		list, err := b.Inspect(t.Context())
+		list, err := inspectPatiently(t.Context(), b)
 		if got := sorted(namesOf(list)); err != nil || !slices.Equal(got, sorted(names)) {
 			t.Errorf("inspect of all in %q: %q, %v; want %q", namespace, got, err, names)
 		}

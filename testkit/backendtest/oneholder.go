@@ -181,7 +181,7 @@ func newerFormat(t *testing.T, e *env) {
 		if f, ok := b.(backend.Forgetter); ok && f.Forget(t.Context(), "j") == nil {
 			t.Error("the lock was forgotten")
 		}
-		list, err := b.Inspect(t.Context())
+		list, err := inspectPatiently(t.Context(), b)
 		if err != nil || len(list) != 2 {
 			t.Fatalf("inspect of all: %+v, %v; want both locks", list, err)
 		}
