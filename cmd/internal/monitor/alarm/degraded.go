@@ -1,11 +1,6 @@
 package alarm
 
-// degraded is the topic of the alarm for servers that are down. No lock name has a tab.
-var degraded = topic{Lock: degradedName + "\t", Intermittent: true}
-
-const degradedName = "the lock service"
-
-// degradedWitness stands for every host, since any of them may end that alarm. Its name is part of the stored format.
+// degradedWitness stands for every host, since any of them may end the alarm for servers that are down. Its name is part of the stored format.
 var degradedWitness = Host{Name: "dlock 0.9.0 or newer"}
 
 // witnessed returns the entry of that alarm, as of now. It changes only now and then, so that most checks need no lock.
