@@ -60,7 +60,6 @@ func (o *runOptions) addFlags(c *cobra.Command) {
 	flags.StringVar(&o.background, "background", "wait", "`ACTION` for background processes left by the command: wait for them, kill or ignore them, or wait-daemons to wait for daemons too")
 	completeValues(c, "on-lost", "kill", "warn")
 	completeValues(c, "background", "wait", "wait-daemons", "kill", "ignore")
-	hide(flags, "survivors", func() { flags.StringVar(&o.background, "survivors", "wait", "") })
 	hide(flags, "close", func() { flags.BoolVarP(&o.closes, "close", "o", false, "") })
 	hide(flags, "command", func() { flags.StringP("command", "c", "", "") }) // with --path, no name ends the flags
 }

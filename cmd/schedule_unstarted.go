@@ -10,7 +10,7 @@ import (
 	"github.com/dlock/dlock/runner"
 )
 
-// unfound explains an error of findCommand, and stores it for the check.
+// unfound explains an error of runner.Find, and stores it for the check.
 func (a *app) unfound(o *runOptions, line mistakes.Run, cause error) error {
 	start, ok := errors.AsType[*runner.StartError](cause)
 	if !ok {

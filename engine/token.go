@@ -53,8 +53,10 @@ func (s *Service) Release(ctx context.Context, name, token string, say StepProgr
 	switch {
 	case err != nil:
 		return s.releaseToken(ctx, name, token)
-	case h.Owner.Kind != backend.Detached:
+	case h.Owner.Watched:
 		return releaseScript(ctx, h)
+	case h.Owner.Kind != backend.Detached:
+		return backend.ErrRunning
 	case acquire.IsInherited(token):
 		return ErrInStep
 	}

@@ -127,8 +127,8 @@ func FirstLine(path string) []byte {
 	return line
 }
 
-// CheckInterpreter returns an error if a file is a script whose interpreter does not exist.
-func CheckInterpreter(path string) error {
+// checkInterpreter returns an error if a file is a script whose interpreter does not exist.
+func checkInterpreter(path string) error {
 	line, isScript := bytes.CutPrefix(FirstLine(path), []byte("#!"))
 	words := bytes.FieldsFunc(line, func(r rune) bool { return r == ' ' || r == '\t' })
 	if !isScript || len(words) == 0 {

@@ -30,7 +30,7 @@ type queueLimit struct {
 // newQueueLimit assumes that the others have the default TTL or that of req. Consul keeps a session for twice its TTL.
 func newQueueLimit(most int, req backend.Request) queueLimit {
 	q := queueLimit{most: most, joined: time.Now(), expiry: max(deadWaiterStays, 2*req.WaitingTTL()+listedWithin)}
-	if competes(req.Owner) {
+	if req.Owner.Ordered {
 		q.number = schedule.Number(req.Owner.Sequence)
 	}
 	return q

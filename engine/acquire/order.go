@@ -46,9 +46,6 @@ func newOrder(b backend.Backend, req backend.Request) *order {
 // applies reports whether a run has one of these flags, and does not yield. It accepts nil.
 func (o *order) applies() bool { return o != nil && !o.turn.Yields() }
 
-// competes reports whether a run has --replace or --supersede. 0.3.0 sets only Replaces.
-func competes(o backend.Owner) bool { return o.Ordered || o.Replaces }
-
 // enter takes the turn, if admit accepts the state of the lock. It outlasts the same outages as the request for the lock.
 //
 // The turn for an unused lock waits until the service has answered that request. The table of a database may be missing,
@@ -103,7 +100,7 @@ func (o *order) checkBriefly(ctx context.Context) error {
 // newest returns the run that has probably replaced this one.
 func (o *order) newest(v view) backend.Owner {
 	for _, w := range slices.Backward(v.waiters[v.self+1:]) {
-		if competes(w.Owner) {
+		if w.Owner.Ordered {
 			return w.Owner
 		}
 	}

@@ -13,7 +13,7 @@ import (
 
 // remote returns a process of another host, which this one cannot look up.
 func remote(pid int, replaces bool) backend.Owner {
-	return backend.Owner{Kind: backend.Run, Host: "web2", BootID: "other", PID: pid, Replaces: replaces}
+	return backend.Owner{Kind: backend.Run, Host: "web2", BootID: "other", PID: pid, Replaces: replaces, Ordered: replaces}
 }
 
 func TestMaxWaitersNeedsEvidence(t *testing.T) {
@@ -63,7 +63,7 @@ func (r *revocations) Revoke(_ context.Context, _, token string, _ bool) (backen
 	return backend.Holder{}, nil
 }
 
-// Runs of 0.3.0 take no turn in the record.
+// A run that may not write the record takes no turn in it.
 func TestNewestReplaceWinsByQueue(t *testing.T) {
 	now := time.Now()
 	self, rival, plain := remote(1, true), remote(2, true), remote(3, false)

@@ -32,8 +32,8 @@ func (v view) ahead() []backend.Waiter { return v.waiters[:max(0, v.self)] }
 
 // hasOrdered reports whether a run with --replace or --supersede holds the lock or waits for it.
 func (v view) hasOrdered() bool {
-	return slices.ContainsFunc(v.holders, func(h backend.Holder) bool { return competes(h.Owner) }) ||
-		slices.ContainsFunc(v.waiters, func(w backend.Waiter) bool { return competes(w.Owner) })
+	return slices.ContainsFunc(v.holders, func(h backend.Holder) bool { return h.Owner.Ordered }) ||
+		slices.ContainsFunc(v.waiters, func(w backend.Waiter) bool { return w.Owner.Ordered })
 }
 
 // looker asks the service for a view.

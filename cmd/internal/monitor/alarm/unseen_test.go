@@ -223,19 +223,3 @@ func TestFailureBetweenChecksAfterAMissedRun(t *testing.T) {
 		f.want(over + ", 1 alarm still open")
 	})
 }
-
-func TestRecoveryFromAnEarlierReleaseIsNotToldAgain(t *testing.T) {
-	simulate(t, func(f *fleet) {
-		time.Sleep(time.Minute)
-		f.run("nightly", "0 2 * * *", 3)
-		f.pass(day-time.Hour, nil)
-		f.want("1 new alarm")
-		time.Sleep(time.Hour)
-		f.run("nightly", "0 2 * * *", 0)
-		afterRecovery := decode(f.shared.text, seconds(time.Now().Unix()))
-		afterRecovery.Open = nil
-		f.shared.text = afterRecovery.encode()
-		f.pass(time.Hour, nil)
-		f.want()
-	})
-}
