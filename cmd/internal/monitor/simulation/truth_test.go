@@ -1,0 +1,140 @@
+package simulation
+
+import (
+	"slices"
+	"strings"
+	"time"
+)
+
+// job has what has really happened to a job, and what the receiver believes.
+type job struct {
+	*story
+	name      string
+	wanted    string   // its schedule, once all hosts have it
+	schedules []string // all that it has had
+	edits     int      // since its last start
+
+	broken, stopped bool
+	missedAt        time.Time   // of a stopped job: when the check must know
+	losses          []time.Time // when a stop has ended, or an edit has left a whole date without a run
+
+	starts     []time.Time // that have used up a scheduled time
+	ownNext    time.Time   // the time after the last of them, by its own schedule
+	lastFailed bool
+
+	believed    string      // the last line about it, without its name
+	untoldSince time.Time   // the first failure that no message has covered yet
+	toldMissed  []time.Time // when each alarm for a missed run came
+}
+
+func (j *job) lastStart() time.Time { return j.starts[len(j.starts)-1] }
+
+// latestDue returns the next time of the job's line. The check doesn't expect an extra run that an edit has added before the last
+// start's own time, but the one that takes its place, unless that skips a date by more than a few hours.
+func (j *job) latestDue() time.Time {
+	line := j.cron(j.wanted)
+	_, next := line.Window(time.Now())
+	if !next.Before(j.ownNext) {
+		return next
+	}
+	_, replacement := line.Window(j.ownNext.Add(-beat))
+	if !skipsDate(j.lastStart(), replacement) || replacement.Sub(j.ownNext) <= 6*time.Hour {
+		return replacement
+	}
+	return j.ownNext
+}
+
+func skipsDate(run, next time.Time) bool { return next.Truncate(day).Sub(run.Truncate(day)) > day }
+
+func (j *job) startOn(h *host) {
+	exitCode := 0
+	if j.broken {
+		exitCode = 1
+	}
+	began := time.Now()
+	if j.start(h, j.name, exitCode) != ran {
+		return
+	}
+	if j == j.daily || j.broken != j.lastFailed {
+		j.note("%s runs %s: exit code %d", h.name, j.name, exitCode)
+	}
+	j.starts = append(j.starts, began)
+	_, j.ownNext = h.crontab[j.name].Window(began)
+	j.lastFailed = j.broken
+	j.edits = 0
+	if j.broken && j.untoldSince.IsZero() {
+		j.untoldSince = began
+	}
+}
+
+// read is the receiver.
+func (s *story) read(message string) {
+	news, _, _ := strings.Cut(message, "\nStill open:")
+	subject, _, _ := strings.Cut(news, " (")
+	s.note("TOLD %s", subject)
+	for line := range strings.Lines(news) {
+		for _, j := range s.jobs() {
+			if text, ok := strings.CutPrefix(strings.TrimSpace(line), j.name+": "); ok {
+				s.note("     %s: %s", j.name, text)
+				j.hear(text)
+			}
+		}
+	}
+}
+
+func (j *job) hear(text string) {
+	j.believed = text
+	if strings.HasPrefix(text, "missed") {
+		j.toldMissed = append(j.toldMissed, time.Now())
+	}
+	if strings.Contains(text, "failed") {
+		j.untoldSince = time.Time{}
+	}
+	if !j.hasAlarm() && j.lastFailed {
+		j.fail("%s has failed, but its alarm has ended", j.name)
+	}
+}
+
+func (j *job) hasAlarm() bool {
+	return j.believed != "" && !strings.HasPrefix(j.believed, "recovered") && !strings.HasPrefix(j.believed, "failed and recovered")
+}
+
+// judge looks at the receiver after a check.
+func (j *job) judge() {
+	if j.hasAlarm() && strings.Contains(j.believed, "failed") {
+		j.untoldSince = time.Time{}
+	}
+	switch {
+	case j.lastFailed && !j.hasAlarm():
+		j.fail("the last run of %s has failed, and no alarm is open", j.name)
+	case !j.untoldSince.IsZero() && time.Since(j.untoldSince) > time.Hour+checkPause && !j.hasAlarm():
+		j.fail("a failure of %s was never told", j.name)
+	case j.stopped && time.Now().After(j.missedAt) && !j.hasAlarm():
+		j.fail("%s has stopped, and isn't reported on time", j.name)
+	}
+}
+
+// judgeEnd looks back on a story that has ended well.
+func (j *job) judgeEnd() {
+	if j.hasAlarm() {
+		j.fail("%s is healthy, but its alarm is still open", j.name)
+	}
+	for _, told := range j.toldMissed {
+		if !j.hasLostRun(told) {
+			j.fail("at %s, %s was reported as missed, although it has lost no run", told.UTC().Format("Mon 15:04"), j.name)
+		}
+	}
+}
+
+// hasLostRun reports whether the job was in a gap at this time, or had been within the hour for which a gap stays an alarm.
+func (j *job) hasLostRun(at time.Time) bool {
+	for i, after := range j.starts[1:] {
+		before := j.starts[i]
+		isCurrent := before.Before(at) && at.Before(after.Add(time.Hour+checkPause))
+		isInGap := func(t time.Time) bool { return before.Before(t) && !after.Before(t) }
+		if isCurrent && slices.ContainsFunc(j.losses, isInGap) {
+			return true
+		}
+	}
+	return false
+}
