@@ -1,20 +1,18 @@
 package cmd
 
 import (
-	"context"
 	"io"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/services"
 	"github.com/dlock/dlock/cmd/internal/mistakes"
-	"github.com/dlock/dlock/internal/secret"
 	"github.com/dlock/dlock/internal/text"
 )
 
@@ -61,16 +59,15 @@ func completeValues(c *cobra.Command, flag string, values ...string) {
 	_ = c.RegisterFlagCompletionFunc(flag, cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp)) // fails only for a flag that does not exist
 }
 
-// completeNames completes the first argument with the names of existing locks. It returns none if the lock service is
-// slow or down. It leaves out names that a shell would not take as they are: bash inserts the part that several names
-// share without quotes, and evaluates it at the next completion. Somebody else may have chosen these names.
+// completeNames completes an argument with namesInUse. Other names aren't safe: bash inserts the part that several names share
+// without quotes, and evaluates it at the next completion.
 func (a *app) completeNames(c *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
 	if c.Name() == "run" && c.Flags().Changed("path") {
 		return completeCommand(args, word)
 	} else if c.Name() == "run" && len(args) > 0 {
 		return completeCommand(args[1:], word)
 	}
-	wantsName := len(args) == 0 || c.Name() == "inspect" || c.Name() == "forget"
+	wantsName := len(args) == 0 || strings.Contains(c.Use, "NAME…")
 	if !wantsName || a.loadSettings(c.Flags()) != nil {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
@@ -79,16 +76,7 @@ func (a *app) completeNames(c *cobra.Command, args []string, word string) ([]str
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
 	defer service.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-	defer cancel()
-	list, _ := service.InspectOnce(ctx)
-	var names []string
-	for _, s := range list {
-		if text.ShellQuote(s.Name) == s.Name && secret.HideInName(s.Name) == s.Name {
-			names = append(names, s.Name)
-		}
-	}
-	return names, cobra.ShellCompDirectiveNoFileComp
+	return namesInUse(service, backend.Status.Listed), cobra.ShellCompDirectiveNoFileComp
 }
 
 // completeCommand completes the name of a program in PATH. The shell completes paths, and the arguments as files. before

@@ -209,6 +209,9 @@ func (a *app) busy(lock string, busy *backend.BusyError, code int) *exitError {
 		hint: "wait for it with -w 5m; for details: " + a.settings.inspectBusy(lock, busy),
 	}
 	for _, h := range busy.Holders {
+		if schedule.IsPause(h.Owner) {
+			e.hint = a.settings.resumeHint(lock)
+		}
 		if status.Stuck(h) {
 			e.hint = fmt.Sprintf("the holder is suspended. Resume it with: kill -CONT %d", h.Owner.PID)
 		}

@@ -23,12 +23,16 @@ var commonFlags = map[string]string{
 	"flock":   "nonblock wait conflict-exit-code command close shared unlock",
 }
 
+// rareCommands are only named by dlock -h, so that it fits on one screen.
+var rareCommands = []string{"bench", "completion", "flock", "version"}
+
 // printShortHelp prints the one screen of -h. It is an excerpt of --help, so that the two cannot disagree: the first form
 // of the command, the first paragraph of its examples, and the first clause about each common flag.
 func printShortHelp(out io.Writer, c *cobra.Command) {
 	form, _, _ := strings.Cut(c.UseLine(), "\n")
 	if c.HasAvailableSubCommands() {
-		fmt.Fprintf(out, "%s\n\nUsage: %s\n\n%s", purpose, form, commandList(c))
+		fmt.Fprintf(out, "%s\n\nUsage: %s\n\n%s", purpose, form, commandList(c, rareCommands...))
+		fmt.Fprintf(out, "Also: %s\n", strings.Join(rareCommands, ", "))
 		fmt.Fprintln(out, "\nFor more, see dlock SUBCOMMAND -h, dlock --help or man dlock")
 		return
 	}

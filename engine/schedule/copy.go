@@ -11,7 +11,7 @@ import (
 	"github.com/dlock/dlock/backend/request/retry"
 )
 
-// History is the part of a lock's record that can move to another service: its periodic jobs and its highest number. Steps and
+// History is the part of a lock's record that can move to another service: its periodic jobs, its silence and its highest number. Pauses, steps and
 // turns belong to the holders that stay behind. So does a check's memory, which would keep it from sending the open alarms.
 type History struct {
 	Name string
@@ -101,6 +101,11 @@ func (r record) shifted(d time.Duration) record {
 			shift(&e.Warned)
 		}
 	}
+	for i := range r.Skipped {
+		r.Skipped[i].Started = r.Skipped[i].Started.Add(d)
+	}
 	shift(&r.OtherZone.At)
+	shift(&r.Silence.At)
+	shift(&r.Silence.Until)
 	return r
 }

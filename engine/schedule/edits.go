@@ -13,7 +13,7 @@ import (
 
 // timeOf returns the time at which a line expects the job, or false for the time after its last start.
 func (rec record) timeOf(j storedJob, line Line, now time.Time) (due time.Time, isMoved bool) {
-	last, stored := j.starts[0], j.awaited
+	last, stored := j.latest(), j.awaited
 	due, isMoved = rec.laterTime(j, line, now)
 	if stored.Cron == "" || (isMoved && due.After(now)) {
 		return due, isMoved

@@ -23,21 +23,30 @@ const (
 
 // Refusal says what a busy lock means for the period of a job.
 type Refusal struct {
-	Started *Skip // the run of this period, or nil if it has none
-	Overrun bool  // with --cron: the previous run is still going, and the job does not count as missed yet
-	Yielded bool  // with --cron and --supersede: another start runs the job for this time
-	Warn    bool  // the period may have no run, and no other start has said so
+	Started *Skip  // the run of this period, or nil if it has none
+	Overrun bool   // with --cron: the previous run is still going, and the job does not count as missed yet
+	Yielded bool   // with --cron and --supersede: another start runs the job for this time
+	Paused  *Pause // that holds the lock, if it excuses this start
+	Warn    bool   // the period may have no run, and no other start has said so
 }
 
 // Refuse looks at the period of a job that did not get the named lock because of these holders. If the period has no run, it
 // stores the refused start. After an error, the result still says whether to warn.
 func (j *Job) Refuse(ctx context.Context, name string, holders []backend.Holder) (refusal Refusal, err error) {
 	id := rand.Text()[:4]
-	var busy lockName
+	var busy asciiText
 	if name != j.recordRef.name {
-		busy = lockName(name)
+		busy = asciiText(name)
 	}
 	err = j.update(ctx, j.limit, func(rec *record, r request) error {
+		pause, err := j.pauseBehind(ctx, name, holders, *rec, r.Started)
+		if err != nil {
+			return err
+		}
+		if pause != nil {
+			refusal = Refusal{Paused: pause}
+			return rec.skipPaused(r, id, busy)
+		}
 		running, err := j.runningStart(ctx, *rec, r, holders)
 		if err == nil {
 			refusal, err = rec.refuse(r, running)
@@ -192,21 +201,25 @@ func (e event) ofSamePeriod(other event) bool {
 	return e.Kind == other.Kind && e.Period == other.Period && e.Until == other.Until
 }
 
-// noteRefusal stores the first refused start of a period, and reports whether r has to warn.
-func (rec *record) noteRefusal(r request, id string, busy lockName) (warn bool) {
-	asked := r.Asked
+// moment returns the time by which r belongs to a period.
+func (r request) moment() time.Time {
 	switch {
 	case r.To.IsZero():
-		asked = r.Started
+		return r.Started
 	case r.Cron != "":
-		asked = asked.Add(calendar.Early)
+		return r.Asked.Add(calendar.Early)
 	}
+	return r.Asked
+}
+
+// noteRefusal stores the first refused start of a period, and reports whether r has to warn.
+func (rec *record) noteRefusal(r request, id string, busy asciiText) (warn bool) {
 	e := rec.notRun(r, Refused)
 	e.ID = id
 	e.Busy = busy
 	rec.expire(r.Started)
 	last, found := rec.await(r).newest(func(e event) bool { return e.Kind == Refused && e.ID != "" })
-	if found && asked.Before(last.Until.time()) {
+	if found && r.moment().Before(last.Until.time()) {
 		return last.ID == e.ID && last.Warned == 0 // the answer to an earlier try was lost
 	}
 	if found && r.Started.Sub(last.At.time()) < warningPause {

@@ -10,7 +10,7 @@ const noBreakSpace = "\u00a0"
 // dlockWords recognizes a call of dlock where the shell's parser finds none: by a subcommand, or by what only a job or
 // the check would have. dlock alone is also a name for users and directories.
 var dlockWords = lazyRegexp(`(^|[\s/;&|($\x60{"']|:-)(dlock|DLOCK\w*)["'})\x60]*\s+((--\S+|-[bnqv]\S*)(\s+\S+)?\s+)*` +
-	`((run|exec|inspect|list|ls|status|acquire|renew|release|flock|lint|forget|copy|doctor|bench|completion|version|help)([\s;&|)"'\x60]|$)|` +
+	`((run|exec|inspect|list|ls|status|acquire|renew|release|flock|lint|pause|resume|silence|rerun|forget|copy|doctor|bench|completion|version|help)([\s;&|)"'\x60]|$)|` +
 	`--(cron|once-per|check)\b|[^\s-]\S*\s+(--|-c)\s)`)
 
 // mentionsDlock reports whether text seems to call dlock, perhaps through a variable of the crontab.

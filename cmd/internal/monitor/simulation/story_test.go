@@ -15,8 +15,9 @@ import (
 // To repeat one story: go test -run 'TestStories/edits/^17$', with DLOCK_FULL=1 for a high number.
 func TestStories(t *testing.T) {
 	for name, actions := range map[string][]action{
-		"edits":  {try, try, edit, edit, edit, stop},
-		"faults": {try, edit, breakJob, breakJob, stop},
+		"edits":   {try, try, edit, edit, edit, stop},
+		"faults":  {try, edit, breakJob, breakJob, stop},
+		"on call": {edit, breakJob, stop, pause, pause, silence, silence},
 	} {
 		t.Run(name, func(t *testing.T) {
 			for seed := range stories() {
@@ -99,7 +100,7 @@ func (s *story) play(actions []action) {
 		s.nextBeat()
 	}
 	calm := time.Now()
-	for slices.ContainsFunc(s.jobs(), func(j *job) bool { return j.lastStart().Before(calm) }) {
+	for slices.ContainsFunc(s.jobs(), func(j *job) bool { return j.runs[len(j.runs)-1].Before(calm) }) {
 		s.nextBeat()
 	}
 	for range (time.Hour + 2*checkPause) / beat {
@@ -153,7 +154,7 @@ func (j *job) deploy(h *host, period calendar.Period) {
 	expression, _ := period.Expression()
 	j.note("%s has %s at %s", h.name, j.name, expression)
 	h.crontab[j.name] = period
-	if _, next := period.Window(time.Now().Add(-time.Minute)); skipsDate(j.lastStart(), next) {
+	if _, next := period.Window(time.Now().Add(-time.Minute)); skipsDate(j.lastStart, next) {
 		j.losses = append(j.losses, time.Now())
 	}
 	j.checkOnAllHostsSoon()
@@ -172,7 +173,7 @@ func (s *story) checkOnAllHostsSoon() {
 // last start's schedule.
 func try(s *story) {
 	j := s.daily
-	if j.stopped || j.ownNext.Sub(j.lastStart()) <= beat {
+	if j.stopped || j.ownNext.Sub(j.lastStart) <= beat {
 		return
 	}
 	for _, h := range s.hosts {
@@ -226,4 +227,35 @@ func stop(s *story) {
 		j.stopped = false
 		j.losses = append(j.losses, time.Now())
 	})
+}
+
+// pause lets half of its pauses run out, and resumes the others.
+func pause(s *story) {
+	j, d := s.anyJob(), s.between(time.Hour, 22*time.Hour)
+	s.note("%s is paused for %v", j.name, d)
+	s.pause(j.name, d)
+	if s.random.IntN(2) == 0 {
+		s.after(d+beat, func() {})
+		return
+	}
+	s.after(s.between(beat, d), func() {
+		s.note("%s is resumed", j.name)
+		s.resume(j.name)
+	})
+}
+
+// silence also ends half of its silences early.
+func silence(s *story) {
+	j, d := s.anyJob(), s.between(time.Hour, 22*time.Hour)
+	set := func(d time.Duration) {
+		s.note("%s is silenced for %v", j.name, d)
+		s.silence(j.name, d)
+		j.silentUntil = time.Now().Add(d)
+	}
+	set(d)
+	if s.random.IntN(2) == 0 {
+		s.after(d+beat, func() {})
+		return
+	}
+	s.after(s.between(beat, d), func() { set(0) })
 }

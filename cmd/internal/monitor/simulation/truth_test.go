@@ -15,19 +15,20 @@ type job struct {
 	edits     int      // since its last start
 
 	broken, stopped bool
+	silentUntil     time.Time
 	missedAt        time.Time   // of a stopped job: when the check must know
 	losses          []time.Time // when a stop has ended, or an edit has left a whole date without a run
 
-	starts     []time.Time // that have used up a scheduled time
-	ownNext    time.Time   // the time after the last of them, by its own schedule
+	runs       []time.Time
+	lastStart  time.Time // that has run, or has met a pause
+	ownNext    time.Time // the time after that, by its own schedule
 	lastFailed bool
 
-	believed    string      // the last line about it, without its name
-	untoldSince time.Time   // the first failure that no message has covered yet
-	toldMissed  []time.Time // when each alarm for a missed run came
+	believed      string      // the last line about it, without its name
+	heardSilenced bool        // and then that this alarm is silenced
+	untoldSince   time.Time   // the first failure that no message has covered yet
+	toldMissed    []time.Time // when each alarm for a missed run came
 }
-
-func (j *job) lastStart() time.Time { return j.starts[len(j.starts)-1] }
 
 // latestDue returns the next time of the job's line. The check doesn't expect an extra run that an edit has added before the last
 // start's own time, but the one that takes its place, unless that skips a date by more than a few hours.
@@ -38,7 +39,7 @@ func (j *job) latestDue() time.Time {
 		return next
 	}
 	_, replacement := line.Window(j.ownNext.Add(-beat))
-	if !skipsDate(j.lastStart(), replacement) || replacement.Sub(j.ownNext) <= 6*time.Hour {
+	if !skipsDate(j.lastStart, replacement) || replacement.Sub(j.ownNext) <= 6*time.Hour {
 		return replacement
 	}
 	return j.ownNext
@@ -52,16 +53,23 @@ func (j *job) startOn(h *host) {
 		exitCode = 1
 	}
 	began := time.Now()
-	if j.start(h, j.name, exitCode) != ran {
+	result := j.start(h, j.name, exitCode)
+	if result == skipped {
+		return
+	}
+	_, j.ownNext = h.crontab[j.name].Window(began)
+	j.edits = 0
+	if result == paused {
+		j.note("%s finds %s paused", h.name, j.name)
+		j.lastStart = began
 		return
 	}
 	if j == j.daily || j.broken != j.lastFailed {
 		j.note("%s runs %s: exit code %d", h.name, j.name, exitCode)
 	}
-	j.starts = append(j.starts, began)
-	_, j.ownNext = h.crontab[j.name].Window(began)
+	j.lastStart = began
+	j.runs = append(j.runs, began)
 	j.lastFailed = j.broken
-	j.edits = 0
 	if j.broken && j.untoldSince.IsZero() {
 		j.untoldSince = began
 	}
@@ -83,6 +91,14 @@ func (s *story) read(message string) {
 }
 
 func (j *job) hear(text string) {
+	isAboutSilence := strings.HasPrefix(text, "silenced")
+	if isAboutSilence != j.isSilenced() || (isAboutSilence && (j.heardSilenced || !j.hasAlarm())) {
+		j.fail("this line doesn't fit the silence of %s", j.name)
+	}
+	j.heardSilenced = isAboutSilence
+	if isAboutSilence {
+		return
+	}
 	j.believed = text
 	if strings.HasPrefix(text, "missed") {
 		j.toldMissed = append(j.toldMissed, time.Now())
@@ -95,8 +111,11 @@ func (j *job) hear(text string) {
 	}
 }
 
+func (j *job) isSilenced() bool { return time.Now().Before(j.silentUntil) }
+
 func (j *job) hasAlarm() bool {
-	return j.believed != "" && !strings.HasPrefix(j.believed, "recovered") && !strings.HasPrefix(j.believed, "failed and recovered")
+	isOneOf := func(start string) bool { return strings.HasPrefix(j.believed, start) }
+	return j.believed != "" && !slices.ContainsFunc([]string{"recovered", "failed and recovered"}, isOneOf)
 }
 
 // judge looks at the receiver after a check.
@@ -105,6 +124,9 @@ func (j *job) judge() {
 		j.untoldSince = time.Time{}
 	}
 	switch {
+	case j.isSilenced() != j.heardSilenced && j.hasAlarm():
+		j.fail("the receiver is wrong about the silence of %s", j.name)
+	case j.isSilenced():
 	case j.lastFailed && !j.hasAlarm():
 		j.fail("the last run of %s has failed, and no alarm is open", j.name)
 	case !j.untoldSince.IsZero() && time.Since(j.untoldSince) > time.Hour+checkPause && !j.hasAlarm():
@@ -128,8 +150,8 @@ func (j *job) judgeEnd() {
 
 // hasLostRun reports whether the job was in a gap at this time, or had been within the hour for which a gap stays an alarm.
 func (j *job) hasLostRun(at time.Time) bool {
-	for i, after := range j.starts[1:] {
-		before := j.starts[i]
+	for i, after := range j.runs[1:] {
+		before := j.runs[i]
 		isCurrent := before.Before(at) && at.Before(after.Add(time.Hour+checkPause))
 		isInGap := func(t time.Time) bool { return before.Before(t) && !after.Before(t) }
 		if isCurrent && slices.ContainsFunc(j.losses, isInGap) {

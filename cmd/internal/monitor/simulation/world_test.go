@@ -80,7 +80,7 @@ type outcome int
 
 const (
 	skipped outcome = iota
-	refused
+	paused
 	ran
 )
 
@@ -97,9 +97,12 @@ func (w *world) start(h *host, name string, exitCode int) outcome {
 		return skipped
 	}
 	if err != nil {
-		_, err = asked.Refuse(ctx, err)
+		refusal, err := asked.Refuse(ctx, err)
 		w.must(err)
-		return refused
+		if refusal.Paused == nil {
+			w.fail("%s finds its lock busy", name)
+		}
+		return paused
 	}
 	lock := taken[0]
 	skip, err := lock.Schedule.Claim(ctx, lock.Grant().Last)
@@ -113,6 +116,26 @@ func (w *world) start(h *host, name string, exitCode int) outcome {
 	w.must(lock.Schedule.Finish(ctx, result))
 	w.must(lock.Release(ctx, result))
 	return ran
+}
+
+var operator = backend.Owner{Kind: backend.Detached, User: "ann", Host: "laptop", BootID: "laptop"}
+
+func (w *world) pause(name string, d time.Duration) {
+	_, err := w.service.Pause(w.t.Context(), engine.PauseRequest{Name: name, For: d, By: operator})
+	w.must(err)
+}
+
+func (w *world) resume(name string) {
+	lock, err := w.service.Status(w.t.Context(), name)
+	w.must(err)
+	if pause := schedule.PauseOf(lock); pause != nil {
+		w.must(w.service.Resume(w.t.Context(), name, pause, engine.StepProgress{}))
+	}
+}
+
+func (w *world) silence(name string, d time.Duration) {
+	_, err := schedule.SetSilence(w.t.Context(), w.service.Backend(), name, operator, d)
+	w.must(err)
 }
 
 // check does what dlock inspect --check --lint --notify does.

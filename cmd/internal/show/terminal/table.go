@@ -12,6 +12,8 @@ type Column struct {
 	Rank  int  // if space is short, the column with the lowest rank is left out; 0: never
 	Spare bool // it is left out before any other column is cut
 	List  bool // its texts are separated by commas, and it loses whole items when it is cut
+
+	Below string // if the column is left out, its texts get lines of their own, with this label
 }
 
 // Cell is one field of a table. Its text contains no control characters.
@@ -55,15 +57,33 @@ func (t *Table) Lines(sc Screen) []string {
 	for i, c := range t.Columns {
 		head.Cells[i] = Cell{c.Title, Bold}
 	}
-	var out []string
-	for _, r := range append([]Row{head}, t.Rows...) {
+	out := []string{t.line(head, widths, sc)}
+	for _, r := range t.Rows {
 		if r.Cells == nil {
 			out = append(out, sc.Paint(r.Note.Style, r.Note.Text))
 		} else {
 			out = append(out, t.line(r, widths, sc))
+			out = append(out, t.linesBelow(r, widths, sc)...)
 		}
 	}
 	return out
+}
+
+func (t *Table) linesBelow(r Row, widths []int, sc Screen) (lines []string) {
+	for i, c := range r.Cells {
+		if label := t.Columns[i].Below; label != "" && widths[i] < 0 && c.Text != "" {
+			lines = append(lines, sc.Wrap("  "+label+": ", c.Text, len(label)+4)...)
+		}
+	}
+	return lines
+}
+
+// Notes returns the rows of a note, which a narrow terminal wraps.
+func (sc Screen) Notes(prefix, text string, style Style) (rows []Row) {
+	for _, line := range sc.Wrap(prefix, text, len(prefix)) {
+		rows = append(rows, Row{Note: Cell{line, style}})
+	}
+	return rows
 }
 
 // line pads the cells to their widths. A negative width hides the column.

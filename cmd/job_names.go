@@ -1,0 +1,126 @@
+package cmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/cmd/internal/mistakes"
+	"github.com/dlock/dlock/cmd/internal/show/status"
+	"github.com/dlock/dlock/engine"
+	"github.com/dlock/dlock/engine/schedule"
+	"github.com/dlock/dlock/internal/batch"
+	"github.com/dlock/dlock/internal/secret"
+	"github.com/dlock/dlock/internal/text"
+)
+
+// This file has what dlock pause, silence and resume share.
+
+// length is the value of --for. Unlike a duration, it needs a unit, since nobody who types 4 means seconds.
+type length struct{ duration }
+
+// Set parses the flag's argument.
+func (l *length) Set(s string) error {
+	if err := l.duration.Set(s); err != nil || (l.duration != 0 && strings.Trim(s, "+.0123456789") == "") {
+		return errors.New("use a time with its unit, such as 30m, 8h or 2d")
+	}
+	return nil
+}
+
+// check validates --for. least is the shortest time that the subcommand accepts.
+func (l length) check(flags flagSet, least time.Duration, example string) error {
+	switch d := time.Duration(l.duration); {
+	case !flags.Changed("for"):
+		return &exitError{code: exitUsage, msg: "missing --for, which says when this ends by itself", hint: example}
+	case d < least || d > backend.MaxTTL:
+		return &exitError{code: exitUsage, msg: "--for must be between " + text.Exact(least) + " and " + text.Exact(backend.MaxTTL), hint: example}
+	}
+	return nil
+}
+
+// jobNames are the arguments of such a subcommand.
+type jobNames struct {
+	subcommand string
+	names      []string // in the order in which runs take their locks
+	isKnown    func(backend.Status) bool
+}
+
+func (a *app) parseJobNames(subcommand string, args []string) (jobNames, error) {
+	if len(args) == 0 {
+		return jobNames{}, &exitError{code: exitUsage, msg: "missing job name", hint: "to see the names: " + a.settings.suggest("inspect")}
+	}
+	for _, name := range args {
+		if err := backend.CheckName(name); err != nil {
+			return jobNames{}, err
+		}
+	}
+	return jobNames{subcommand, slices.Compact(slices.Sorted(slices.Values(args))), isUsed}, nil
+}
+
+// isUsed reports whether something has run under a lock, or is about to.
+func isUsed(s backend.Status) bool {
+	return s.Listed() && !schedule.OnlyBookkeeping(s)
+}
+
+// withJobs passes the state of the named locks to act, unless one of them isn't what the user means.
+func (a *app) withJobs(j jobNames, act func(*engine.Service, []backend.Status) error) error {
+	service, t, err := a.service()
+	if err != nil {
+		return err
+	}
+	defer service.Close()
+	if err := a.refuseWrongPlace(j.subcommand, shellPlace{t, service.Limits()}, placeCheckLimit, j.names...); err != nil {
+		return err
+	}
+	list, err := service.Inspect(batch.With(context.Background()), j.names...)
+	if err = cmp.Or(err, a.unreadable(list)); err != nil {
+		return err
+	}
+	for _, s := range list {
+		if !j.isKnown(s) || schedule.IsAlarmLock(s.Name) {
+			return a.unknownJob(service, j.subcommand, s.Name)
+		}
+	}
+	return act(service, list)
+}
+
+func (a *app) unknownJob(service *engine.Service, subcommand, name string) error {
+	hint := "to see the names: " + a.settings.suggest("inspect")
+	if near := mistakes.Similar(name, namesInUse(service, isUsed)); len(near) > 0 {
+		hint = "did you mean " + strings.Join(near[:min(len(near), 3)], " or ") + "? T" + hint[1:]
+	}
+	if subcommand == "pause" {
+		hint += ". If the job is new, or its history is lost, add --allow-unknown"
+	}
+	return &exitError{
+		code: exitUsage, lock: name, hint: hint,
+		msg: "no job has run under this name, so nothing was changed. The lock service is " + status.DescribeService(service.Limits()),
+	}
+}
+
+// namesInUse returns the names that dlock may suggest, or none if the lock service is slow or down. It leaves out names that a
+// shell would not take as they are, since somebody else may have chosen them.
+func namesInUse(service *engine.Service, wanted func(backend.Status) bool) (names []string) {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	list, _ := service.InspectOnce(ctx)
+	for _, s := range list {
+		isPlain := text.ShellQuote(s.Name) == s.Name && secret.HideInName(s.Name) == s.Name
+		if isPlain && wanted(s) && !schedule.IsAlarmLock(s.Name) {
+			names = append(names, s.Name)
+		}
+	}
+	return names
+}
+
+// printResult prints a line about one job. Like all results, it goes to standard output, unless the user wants none.
+func (a *app) printResult(name, words string) {
+	if !a.ui.Quiet {
+		fmt.Fprintln(a.stdout, text.Safe(secret.HideInName(name)+": "+words))
+	}
+}

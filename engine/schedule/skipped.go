@@ -1,0 +1,94 @@
+package schedule
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/dlock/dlock/backend"
+)
+
+// A start that meets a pause proves that cron still starts the job. So for all that the check expects, it takes the place of the
+// job's last start. Nothing else excuses a time, which is why a job that is dead during its pause is still missed.
+
+// pauseBehind returns the pause that has kept a start from the named lock, if it excuses that start. rec is the job's own record.
+func (j *Job) pauseBehind(ctx context.Context, name string, holders []backend.Holder, rec record, now time.Time) (*Pause, error) {
+	if !hasPause(holders) {
+		return nil, nil
+	}
+	if name != j.recordRef.name {
+		stored, other, err := recordRef{j.recordRef.store, name}.load(ctx)
+		if err != nil {
+			return nil, err
+		}
+		rec, now = other, stored.Now
+	}
+	if p := rec.pauseAmong(holders, now); p.excusesStarts() {
+		return p, nil
+	}
+	return nil, nil
+}
+
+// skipPaused stores a start that has met a pause, on its own lock or on another one.
+func (rec *record) skipPaused(r request, id string, busy asciiText) error {
+	usedBy, err := r.runOfPeriod(rec.Starts)
+	if err != nil || (usedBy != nil && r.usedUpBy(*usedBy)) {
+		return err
+	}
+	job := rec.jobOf(r)
+	if job.skipped != nil && r.Cron == job.skipped.Cron && r.moment().Before(job.skipped.due()) {
+		return nil // another start has stored this period
+	}
+	isTooLate := job.overdue(r.Started) && !r.isMovedStart(job)
+	rec.noteRefusal(r, id, busy)
+	if i := slices.IndexFunc(rec.History, func(e event) bool { return e.ID == id }); i >= 0 {
+		rec.History[i].Paused = true
+	}
+	if isTooLate { // a pause is no recovery
+		return nil
+	}
+	skipped := r.start
+	skipped.Token = ""
+	skipped.Period, skipped.Length = job.period, job.length
+	rec.Skipped = slices.DeleteFunc(slices.Clone(rec.Skipped), func(s start) bool { return s.Length == job.length })
+	rec.Skipped = append(rec.Skipped, skipped)
+	if len(job.starts) > 0 && rec.Awaited.Length == job.length { // as after a run, the next edit is compared with this schedule
+		rec.Awaited = awaited{}
+	}
+	return nil
+}
+
+// skippedSince returns the start with this label that a pause has skipped since the newest of the starts, or nil.
+func (rec record) skippedSince(l label, starts []start) *start {
+	for i, s := range rec.Skipped {
+		if s.Length == l.length && (len(starts) == 0 || s.Started.After(starts[0].Started)) {
+			return &rec.Skipped[i]
+		}
+	}
+	return nil
+}
+
+// latest returns the start from which the job's next one is expected, or nil if there's none.
+func (j storedJob) latest() *start {
+	if j.skipped != nil || len(j.starts) == 0 {
+		return j.skipped
+	}
+	return &j.starts[0]
+}
+
+// excuses reports whether an event is a refusal in a period that a pause has skipped, or before it. Earlier releases store those too.
+func (j storedJob) excuses(e event) bool {
+	return e.Kind == Refused && j.skipped != nil && (e.Until <= millisOf(j.skipped.due()) || e.Paused)
+}
+
+// dropLapsed removes what no longer matters when r starts. A skipped start stays for one more run, since r may be taken back.
+func (rec *record) dropLapsed(r request) {
+	rec.Paused = pauseEnd{}
+	if rec.Silence.Until <= millisOf(r.Started) {
+		rec.Silence = silence{}
+	}
+	jobs := rec.group()
+	rec.Skipped = slices.DeleteFunc(slices.Clone(rec.Skipped), func(s start) bool {
+		return !slices.ContainsFunc(jobs, func(j storedJob) bool { return j.length == s.Length && j.skipped != nil })
+	})
+}
