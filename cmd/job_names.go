@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/spf13/cobra"
+
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/cmd/internal/mistakes"
 	"github.com/dlock/dlock/cmd/internal/show/status"
@@ -41,6 +43,14 @@ func (l length) check(flags flagSet, least time.Duration, example string) error 
 		return &exitError{code: exitUsage, msg: "--for must be between " + text.Exact(least) + " and " + text.Exact(backend.MaxTTL), hint: example}
 	}
 	return nil
+}
+
+// exampleWith returns a command for the names and the lock service that the user has typed.
+func exampleWith(c *cobra.Command, subcommand string, names []string) string {
+	if len(names) == 0 {
+		names = []string{"NAME"}
+	}
+	return mistakes.Suggest(c.Flags(), subcommand, names...)
 }
 
 // jobNames are the arguments of such a subcommand.

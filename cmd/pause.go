@@ -58,8 +58,11 @@ func newPauseCmd(a *app) *cobra.Command {
 		Short:   "Keep jobs from starting for a while",
 		Long:    pauseLong,
 		Example: pauseExamples,
-		Args: func(c *cobra.Command, _ []string) error {
-			return o.length.check(c.Flags(), time.Second, "for example: dlock pause --for 4h NAME. To end a pause: dlock resume NAME")
+		Args: func(c *cobra.Command, names []string) error {
+			if c.Flags().Changed("for") && o.length.duration == 0 {
+				return o.length.check(c.Flags(), time.Second, "to end a pause: "+exampleWith(c, "resume", names))
+			}
+			return o.length.check(c.Flags(), time.Second, "for example: "+exampleWith(c, "pause --for 4h", names))
 		},
 		RunE: func(c *cobra.Command, args []string) (err error) {
 			if o.jobNames, err = a.parseJobNames("pause", args); err != nil {

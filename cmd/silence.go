@@ -42,8 +42,8 @@ func newSilenceCmd(a *app) *cobra.Command {
 		Short:   "Hold back the alarms of jobs for a while",
 		Long:    silenceLong,
 		Example: silenceExamples,
-		Args: func(c *cobra.Command, _ []string) error {
-			return o.length.check(c.Flags(), 0, "for example: dlock silence --for 2d NAME")
+		Args: func(c *cobra.Command, names []string) error {
+			return o.length.check(c.Flags(), 0, "for example: "+exampleWith(c, "silence --for 2d", names))
 		},
 		RunE: func(_ *cobra.Command, args []string) error {
 			jobs, err := a.parseJobNames("silence", args)

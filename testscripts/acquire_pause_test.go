@@ -33,16 +33,16 @@ func TestOnlyATypedPauseIsRefused(t *testing.T) {
 		term.typed(script + "\n")
 		term.await("dlock: error", prompt)
 	}
-	if strings.Contains(term.text(), "would not pause") {
+	if strings.Contains(term.text(), "wouldn't affect") {
 		t.Fatalf("a script was refused: %s", term.text())
 	}
 	for _, command := range []string{acquire, "token=$(" + acquire + ")", "true | " + acquire} {
 		term.typed(command + "; echo code=$?.\n")
-		term.await("would not pause", "dlock acquire --backend file://", "code=64.", prompt)
+		term.await("wouldn't affect", "dlock acquire --backend file://", "code=64.", prompt)
 	}
 
 	term.typed("export DLOCK_BACKEND=file://$PWD/locks; dlock acquire paused; echo code=$?.\n")
-	term.await("would not pause", "--namespace staging", "code=64.", prompt)
+	term.await("wouldn't affect", "--namespace staging", "code=64.", prompt)
 	for _, flag := range []string{"--namespace staging", "--backend $DLOCK_BACKEND"} {
 		term.typed("dlock acquire " + flag + " paused; echo code=$?.\n")
 		term.await("code=0.", prompt)

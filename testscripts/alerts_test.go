@@ -24,13 +24,17 @@ func TestAlerts(t *testing.T) {
 		after  time.Duration
 		want   []string
 	}{
-		"healthy":         {job + " true; dlock run nightly false || :", time.Hour, nil},
-		"readers hide it": {job + " false || :; dlock run -s nightly true; dlock run --also nightly deploy true", time.Hour, []string{"JobFailedOrCrashed", "NoSuccessOnRecord"}},
-		"crashed":         {job + " -c 'kill -9 $PPID' || :; dlock run nightly true", time.Hour, []string{"JobFailedOrCrashed", "NoSuccessOnRecord"}},
-		"a weekend":       {job + " true", 72 * time.Hour, nil},
-		"missed":          {job + " true; dlock run --once-per 0.1s other true; while dlock inspect --check; do :; done", time.Hour, []string{"JobMissed"}},
-		"short outage":    {"export DLOCK_BACKEND=file://$PWD/rules.yml", 2 * time.Minute, nil},
-		"service down":    {"export DLOCK_BACKEND=file://$PWD/rules.yml", time.Hour, []string{"LockServiceDown", "NoSuccessOnRecord"}},
+		"healthy":             {job + " true; dlock run nightly false || :", time.Hour, nil},
+		"readers hide it":     {job + " false || :; dlock run -s nightly true; dlock run --also nightly deploy true", time.Hour, []string{"JobFailedOrCrashed", "NoSuccessOnRecord"}},
+		"crashed":             {job + " -c 'kill -9 $PPID' || :; dlock run nightly true", time.Hour, []string{"JobFailedOrCrashed", "NoSuccessOnRecord"}},
+		"a weekend":           {job + " true", 72 * time.Hour, nil},
+		"missed":              {job + " true; dlock run --once-per 0.1s other true; while dlock inspect --check; do :; done", time.Hour, []string{"JobMissed"}},
+		"silenced":            {job + " false || :; dlock silence --for 1d nightly", time.Hour, nil},
+		"another is silenced": {job + " false || :; dlock run other true; dlock silence --for 1d other", time.Hour, []string{"JobFailedOrCrashed", "NoSuccessOnRecord"}},
+		"paused":              {job + " true; dlock pause --for 1d nightly", time.Hour, nil},
+		"hangs":               {job + " true; dlock acquire --ttl 1d nightly", time.Hour, []string{"JobHangs"}},
+		"short outage":        {"export DLOCK_BACKEND=file://$PWD/rules.yml", 2 * time.Minute, nil},
+		"service down":        {"export DLOCK_BACKEND=file://$PWD/rules.yml", time.Hour, []string{"LockServiceDown", "NoSuccessOnRecord"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -64,6 +68,9 @@ func ruleTest(t *testing.T, metrics string, began time.Time, after time.Duration
 		}
 		if strings.Contains(m[1], "_start_seconds") {
 			value -= float64(began.Unix())
+		}
+		if strings.HasPrefix(m[1], "dlock_lock_age_seconds") {
+			value += 7 * 3600 // as if its holder had hung
 		}
 		input = append(input, series{m[1], fmt.Sprintf("%.0f+0x%.0f", value, after.Minutes())})
 	}

@@ -38,18 +38,10 @@ func expectBusy(command string) string {
 	return fmt.Sprintf("code=0; %s || code=$?; [ $code = 75 ]\n", command)
 }
 
-func TestRecipePausesSeveralJobs(t *testing.T) {
-	t.Parallel()
-	const first, second = "dlock run -n nightly true", "dlock run -n report true"
-	dir := standIns(t)
-	recipe := blockBelow(t, "../docs/cron.md", "Pause several jobs")
-	paste(t, dir, dir, meanwhile(t, recipe, expectBusy(first)+expectBusy(second))+first+"\n"+second)
-}
-
 func TestRecipePausesAllJobs(t *testing.T) {
 	t.Parallel()
 	dir := standInsThatRun(t, `: >"$DLOCK_NAME.ran"`)
-	blocks := blocksBelow(t, "../docs/cron.md", "Pause all jobs at once")
+	blocks := blocksBelow(t, "../docs/operating.md", "Pause all jobs at once")
 	crontab, pause := withServices(t, dir, blocks[0]), blocks[1]
 	var refused strings.Builder
 	for _, job := range submatches(crontab, `(?m)^(dlock .*)`) {

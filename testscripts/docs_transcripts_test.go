@@ -114,6 +114,10 @@ func withColumnsOf(page, got string) string {
 	shown, header := submatches(tableHeader.FindString(page), columnTitle.String()), got[at[0]:at[1]]
 	kept := []string{got[:at[0]]}
 	for row := range strings.Lines(got[at[0]:]) {
+		if isNote := strings.HasPrefix(row, "  "); isNote {
+			kept = append(kept, row)
+			continue
+		}
 		cells := []rune(row)
 		for _, column := range columnTitle.FindAllStringSubmatchIndex(header, -1) {
 			from, to := min(column[0], len(cells)), min(column[1], len(cells))

@@ -9,7 +9,7 @@ import (
 
 // hourlyRecipe returns the cron guide's script, with its bookmark in dir.
 func hourlyRecipe(t *testing.T, dir string) string {
-	return strings.ReplaceAll(printed(t, "../docs/cron.md", "(?s)## Process every hour.*?```text\n(.*?)```"), "/shared/", dir+"/")
+	return strings.ReplaceAll(printed(t, "../docs/cron-recipes.md", "(?s)## Process every hour.*?```text\n(.*?)```"), "/shared/", dir+"/")
 }
 
 func TestHourlyRecipeCatchesUp(t *testing.T) {

@@ -39,7 +39,7 @@ func TestKubernetes(t *testing.T) {
 }
 
 func cronJobOnRedis(t *trial) recipe {
-	return t.cronJob(blocks(t.T, "cron.md", "Kubernetes CronJob")[0], "registry.example/backup", "nightly")
+	return t.cronJob(blocks(t.T, "containers.md", "Kubernetes CronJob")[0], "registry.example/backup", "nightly")
 }
 
 func cronJobOnLeases(t *trial) recipe {
