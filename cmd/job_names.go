@@ -74,7 +74,7 @@ func (a *app) parseJobNames(subcommand string, args []string) (jobNames, error) 
 
 // isUsed reports whether something has run under a lock, or is about to.
 func isUsed(s backend.Status) bool {
-	return s.Listed() && !schedule.OnlyBookkeeping(s)
+	return (s.Listed() && !schedule.OnlyBookkeeping(s)) || schedule.HasSteps(s.Period)
 }
 
 // withJobs passes the state of the named locks to act, unless one of them isn't what the user means.

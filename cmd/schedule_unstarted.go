@@ -24,7 +24,7 @@ func (a *app) unfound(o *runOptions, line mistakes.Run, cause error) error {
 // noteUnfound is noteUnstarted before the lock service is open. It stores no name that is a misplaced URL, since that may
 // contain a password.
 func (a *app) noteUnfound(o *runOptions, cause error, nameInDoubt bool) {
-	if !o.oncePer.set() || services.Find(o.name) != nil {
+	if (!o.oncePer.set() && o.token.value == "") || services.Find(o.name) != nil {
 		return
 	}
 	service, _, err := a.service()
@@ -37,10 +37,10 @@ func (a *app) noteUnfound(o *runOptions, cause error, nameInDoubt bool) {
 	}
 }
 
-// noteUnstarted stores that the command of a periodic job could not be started, if cause says so. Many crontabs discard the message.
+// noteUnstarted stores that the command of a periodic job or a step could not be started, if cause says so. Many crontabs discard the message.
 func (a *app) noteUnstarted(service *engine.Service, plan engine.Plan, cause error, nameInDoubt bool) {
 	start, ok := errors.AsType[*runner.StartError](cause)
-	if !ok || !plan.Periodic() {
+	if !ok || (!plan.Periodic() && plan.Token == "") {
 		return
 	}
 	cleanupCtx, stop := interrupt.CleanupContext()

@@ -9,6 +9,7 @@ import (
 	"github.com/dlock/dlock/backend/request/patience"
 	"github.com/dlock/dlock/backend/request/retry"
 	"github.com/dlock/dlock/engine/acquire"
+	"github.com/dlock/dlock/engine/schedule"
 )
 
 // Inspect is Backend.Inspect, but outlasts a brief outage.
@@ -35,6 +36,9 @@ func (s *Service) InspectOnce(ctx context.Context, names ...string) ([]backend.S
 	defer cancel()
 	list, err := s.inspect(ctx, names...)
 	s.nameMembers(ctx, list, len(names) == 0)
+	for i := range list {
+		list[i].Last = schedule.LastRun(list[i])
+	}
 	return list, err
 }
 

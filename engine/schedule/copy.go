@@ -104,6 +104,8 @@ func (r record) shifted(d time.Duration) record {
 	for i := range r.Skipped {
 		r.Skipped[i].Started = r.Skipped[i].Started.Add(d)
 	}
+	shift(&r.Dropped.Until)
+	shift(&r.Dropped.Failure.At)
 	shift(&r.OtherZone.At)
 	shift(&r.Silence.At)
 	shift(&r.Silence.Until)

@@ -52,6 +52,9 @@ func (rec *record) takeOverEvents(l label) {
 			rec.History[i].Period = l.period
 		}
 	}
+	if failure := &rec.Dropped.Failure; failure.At != 0 && !rec.hasStarts(failure.label()) {
+		failure.Period = l.period
+	}
 }
 
 // takeOverTries gives the label of r to the tries of its command with a period that has never had a run.

@@ -18,6 +18,7 @@ import (
 type Step struct {
 	steps   Steps
 	entry   step
+	idle    bool          // see Idle
 	counted atomic.Uint32 // the ID of the record's Unlisted, if that includes this step
 
 	writing sync.Mutex
@@ -47,6 +48,9 @@ func (s Steps) New(id uint32, grace time.Duration) *Step {
 	return &Step{steps: s, writes: writes, entry: step{Holder: s.holder, ID: id, Grace: grace}}
 }
 
+// Idle says that the step does no work, so that its end is no result for LastRun. Call it before Begin.
+func (s *Step) Idle() { s.idle = true }
+
 // Begin stores the step. seen is a record that the caller has just read, or nil. After Stop, the error is a backend.ErrRevoked.
 func (s *Step) Begin(ctx context.Context, seen *backend.PeriodRecord) error {
 	s.writing.Lock()
@@ -66,11 +70,14 @@ func (s *Step) store(ctx context.Context, seen *backend.PeriodRecord) error {
 }
 
 func (s *Step) storeAmong(ctx context.Context, seen *backend.PeriodRecord, most int) error {
-	return s.steps.update(ctx, seen, StepBudget, func(rec *record) error {
+	return s.steps.update(ctx, seen, StepBudget, func(rec *record, now time.Time) error {
 		if err := s.stopped(*rec); err != nil {
 			return err
 		}
 		s.steps.makeRoom(ctx, rec)
+		if !s.idle {
+			rec.lastStepOf(s.entry.Holder).begin(now)
+		}
 		if len(rec.Steps) < most || slices.Contains(rec.Steps, s.entry) {
 			rec.list(s.entry)
 			s.counted.Store(0)
@@ -101,18 +108,21 @@ func (s *Step) Check(ctx context.Context) error {
 	return s.store(ctx, nil)
 }
 
-// End removes the step, whose command has ended. It keeps trying until ctx ends.
-func (s *Step) End(ctx context.Context) error {
+// End removes the step, whose command has ended with a result, or has never started. It keeps trying until ctx ends.
+func (s *Step) End(ctx context.Context, ran *backend.Result) error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
 	s.ended = true
-	return s.steps.update(ctx, nil, backend.MaxTTL, func(rec *record) error {
-		s.removeFrom(rec)
+	return s.steps.update(ctx, nil, backend.MaxTTL, func(rec *record, now time.Time) error {
+		s.removeFrom(rec, now, ran)
 		return nil
 	})
 }
 
-func (s *Step) removeFrom(rec *record) {
+func (s *Step) removeFrom(rec *record, now time.Time, ran *backend.Result) {
+	if !s.idle {
+		rec.lastStepOf(s.entry.Holder).end(now, ran)
+	}
 	rec.Steps = slices.DeleteFunc(rec.Steps, func(e step) bool { return e == s.entry })
 	if s.isCounted(*rec) {
 		rec.Unlisted = rec.Unlisted.without(s.entry.ID)

@@ -20,9 +20,9 @@ func (s *Step) Withdraw(ctx context.Context) error {
 	steps := s.steps
 	limit := &refusalLimit{PeriodStore: steps.recordRef.store}
 	steps.recordRef.store = limit
-	err := steps.update(ctx, nil, backend.MaxTTL, func(rec *record) error {
+	err := steps.update(ctx, nil, backend.MaxTTL, func(rec *record, now time.Time) error {
 		if s.isIn(*rec) {
-			s.removeFrom(rec)
+			s.removeFrom(rec, now, nil)
 			limit.reset()
 		}
 		return nil

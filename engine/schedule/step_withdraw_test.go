@@ -30,7 +30,8 @@ func (d *delayedWrite) SwapPeriod(ctx context.Context, name string, old backend.
 }
 
 func TestDelayedBeginCannotCreateTheRecord(t *testing.T) {
-	for what, finish := range map[string]func(*Step, context.Context) error{"Withdraw": (*Step).Withdraw, "End": (*Step).End} {
+	end := func(s *Step, ctx context.Context) error { return s.End(ctx, nil) }
+	for what, finish := range map[string]func(*Step, context.Context) error{"Withdraw": (*Step).Withdraw, "End": end} {
 		ctx, cancel := context.WithCancel(t.Context())
 		store := &delayedWrite{PeriodStore: new(memorytest.Server).Open("").(backend.PeriodStore), giveUp: cancel}
 		step := Steps{recordRef: recordRef{store: store, name: "j"}}.New(1, time.Second)
