@@ -22,7 +22,7 @@ func testTranscript(t *testing.T, block codeBlock) {
 	if isIllustration {
 		writeStandIns(t, dir, `eval "$JOB"`)
 	}
-	c := shell(dir, dir, block.files+`mkdir -m 700 "$HOME/locks"; stty -echo
+	c := shell(dir, dir, block.files+crontabHas+`mkdir -m 700 "$HOME/locks"; stty -echo
 		TERM=vt100 PS1='[exit code $?] ' exec bash --noprofile --norc --noediting -i`)
 	c.Env = append(c.Env, integration.OwnHome(t, dir)...)
 	user := startReader(t, c, 500) // no column depends on the length of a name
@@ -57,6 +57,13 @@ func testTranscript(t *testing.T, block codeBlock) {
 	}
 }
 
+// crontabHas defines a function for setup comments, which makes "crontab -l" print the test's settings and these lines.
+const crontabHas = `crontab_has() {
+	printf '%s\n' "HOME=$HOME" "PATH=$PATH" "DLOCK_BACKEND=$DLOCK_BACKEND" "$@" >"$HOME/table"
+	printf '#!/bin/sh\ncat "%s/table"\n' "$HOME" >"$HOME/crontab" && chmod +x "$HOME/crontab"
+}; export -f crontab_has
+`
+
 // pause gives a background job time to start when a reader pastes the whole block.
 const pause = "sleep 1"
 
@@ -80,7 +87,7 @@ func (s transcriptStep) compare(t *testing.T, got string) {
 
 var (
 	// varying matches what differs between runs and machines: hosts, URLs, paths, tokens, versions, times, measurements and PIDs.
-	varying = regexp.MustCompile(`(app@)?web\d|\w+://\S+|[\w.]+:\d{4}|/(home|srv|var)/[\w./]+|\b[0-9a-f]{8}-[0-9a-f-]+|\d+\.\d+\.\S+|linux/\w+|` +
+	varying = regexp.MustCompile(`(app@)?web\d|app's|\w+://\S+|[\w.]+:\d{4}|/(home|srv|var)/[\w./]+|\b[0-9a-f]{8}-[0-9a-f-]+|\d+\.\d+\.\S+|linux/\w+|` +
 		`\d{4}-\d\d-\d\d(T\S+)?|\d\d:[\d:]+|\bUTC\b|\b([\d.]+(µs|ms|s|m|h|d))+\b|\d+\.\d+|\d{3,}`)
 	// outageDetails matches what depends on the timing of an outage: its warnings, and the last error.
 	outageDetails = regexp.MustCompile(`dlock: warning: \w+: cannot renew the lock.*|(could not be renewed in time).*`)

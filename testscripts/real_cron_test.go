@@ -110,6 +110,22 @@ func TestAlarmComesFromTheOtherHost(t *testing.T) {
 	}
 }
 
+func TestRerunIsLikeCron(t *testing.T) {
+	t.Parallel()
+	c := newCrons(t)
+	c.start("web1", "rerun")
+	c.await("the rerun", func() bool { return len(c.words("by-rerun")) > 0 })
+	byCron, byRerun := read(t, filepath.Join(c.dir, "by-cron")), read(t, filepath.Join(c.dir, "by-rerun"))
+	for _, want := range []string{`argument [a\b]`, "FROM_ETC=a b", "DLOCK_SCHEDULED=", "directory /home/app, umask 0022", "input one%\ninput two"} {
+		if !strings.Contains(byCron, want) {
+			t.Errorf("under cron, the job didn't see %q", want)
+		}
+	}
+	if byRerun != byCron {
+		t.Errorf("under cron, the job saw:\n%s\nbut in the rerun:\n%s", byCron, byRerun)
+	}
+}
+
 // receiverKey is the secret in the URL that testdata/hosts/readme saves.
 const receiverKey = "Zq81mTk4"
 

@@ -69,3 +69,6 @@ func WriteStderr(int, []byte) (int, error) { return 0, errors.ErrUnsupported }
 
 // StatStderr is not supported here.
 func StatStderr(int) (os.FileInfo, error) { return nil, errors.ErrUnsupported }
+
+// LocalUser is unknown on these systems.
+func LocalUser(int) (uid int, ok bool) { return 0, false }

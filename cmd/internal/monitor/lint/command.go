@@ -45,7 +45,7 @@ type shellLine struct {
 
 func (c *checker) readAsShell(l line, written string) shellLine {
 	shell := cmp.Or(l.variables["SHELL"], "/bin/sh")
-	text, cut := l.shellCommand(written)
+	text, _, cut := l.asCronPasses(written, false)
 	script, broken := c.parse(shell, text)
 	s := shellLine{text: text, cut: cut, code: written, parsed: script != nil, broken: broken}
 	if !s.parsed {

@@ -17,6 +17,8 @@ type Table struct {
 	system      system  // the host on which it is installed
 	unsafe      Problem // of its permissions
 	unread      Problem // why cron doesn't read it
+
+	noExemptions bool // lines also returns those after an ignoreComment
 }
 
 // covers reports whether the lines of this user are checked.
@@ -76,7 +78,7 @@ func (t Table) lines(busyBox bool) iter.Seq[line] {
 			raw := strings.ReplaceAll(strings.Join(rows[first:i+1], "\n"), "\\\n", "")
 			text := strings.Trim(raw, blanks+"\r")
 			comment, afterComment := strings.CutPrefix(previous, "#")
-			exempt := afterComment && strings.HasPrefix(strings.TrimSpace(comment), ignoreComment)
+			exempt := afterComment && !t.noExemptions && strings.HasPrefix(strings.TrimSpace(comment), ignoreComment)
 			previous = text
 			if text == "" || text[0] == '#' {
 				continue
@@ -151,23 +153,40 @@ func cutField(text string) (field, rest string) {
 	return text, ""
 }
 
-// shellCommand returns what cron passes to the shell, and whether it has cut off the rest at a %.
-func (l line) shellCommand(text string) (command string, cut bool) {
+// asCronPasses returns the command that cron passes to the shell, and whether it has cut off the rest at a % to use it as input.
+// Debian's cron also halves double backslashes in the command.
+func (l line) asCronPasses(written string, isDebian bool) (command, input string, cut bool) {
 	if l.busyBox {
-		return text, false
+		return written, "", false
 	}
-	for strings.HasPrefix(text, "-") { // cronie and the BSDs have options such as -n here
-		_, text = cutField(text)
+	for strings.HasPrefix(written, "-") { // cronie and the BSDs have options such as -n here
+		_, written = cutField(written)
 	}
-	escaped := false
-	for i, c := range text {
-		if c == '%' && !escaped {
-			text, cut = text[:i], true
-			break
+	var text []byte
+	for i := 0; i < len(written); i++ {
+		switch c, rest := written[i], written[i+1:]; {
+		case c == '\\' && rest != "":
+			isEscape := rest[0] == '%' || (rest[0] == '\\' && isDebian && !cut)
+			if !isEscape {
+				text = append(text, c)
+			}
+			text = append(text, rest[0])
+			i++
+		case c == '%' && cut:
+			text = append(text, '\n')
+		case c == '%':
+			command, text, cut = string(text), nil, true
+		default:
+			text = append(text, c)
 		}
-		escaped = c == '\\' && !escaped
 	}
-	return strings.ReplaceAll(text, `\%`, "%"), cut
+	if !cut {
+		return string(text), "", false
+	}
+	if len(text) > 0 && text[len(text)-1] != '\n' {
+		text = append(text, '\n')
+	}
+	return command, string(text), true
 }
 
 // lookup returns a variable that the crontab has set for the line.

@@ -30,6 +30,9 @@ type wrapper struct {
 	operands   int    // before the command
 }
 
+// userWrappers run their command as another user.
+const userWrappers = "sudo doas runuser"
+
 var wrappers = []wrapper{
 	{"exec command nohup setsid chronic cronic nocache", "", 0},
 	{"nice", "-n --adjustment", 0},
@@ -38,7 +41,7 @@ var wrappers = []wrapper{
 	{"env", "-u -C --unset --chdir", 0},
 	{"flock", "-w -E --wait --timeout --conflict-exit-code", 1},
 	{"stdbuf", "-i -o -e", 0},
-	{"sudo doas runuser", "-u -g --user --group", 0},
+	{userWrappers, "-u -g --user --group", 0},
 	{"systemd-cat", "-t -p --identifier --priority", 0},
 	{"time", "-f -o --format --output", 0},
 	{"timeout", "-k -s --kill-after --signal", 1},
@@ -82,7 +85,7 @@ func (c call) unwrap() (inner call, ok bool) {
 	if !ok || !c.startsItsArguments() {
 		return inner, false
 	}
-	if among("sudo doas runuser", c.program()) {
+	if among(userWrappers, c.program()) {
 		c.variables = anyVariables
 	}
 	return c.after(w)

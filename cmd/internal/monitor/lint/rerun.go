@@ -1,0 +1,128 @@
+package lint
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"strings"
+
+	"mvdan.cc/sh/v3/syntax"
+
+	"github.com/dlock/dlock/cmd/internal/job/cronline"
+)
+
+// These errors of Start.Line complete a sentence that begins with the line's position.
+var (
+	// ErrGoesOn means that a closed gate would leave out commands, such as one that starts a service again.
+	ErrGoesOn = errors.New("goes on after dlock run")
+
+	errNested     = errors.New("calls dlock inside quotes, brackets, an if or a loop")
+	errOtherRun   = errors.New("starts more than one job")
+	errOtherUser  = errors.New("starts dlock as another user")
+	errOtherShell = errors.New("has a SHELL whose syntax dlock doesn't know")
+	errReturn     = errors.New("has a Windows line ending")
+)
+
+// Line prepares a start for a rerun, which has --retry-failed. probe is cronline.ProbeProgram.
+func (s Start) Line(probe string) (cronline.Line, error) {
+	_, isKnownShell := dialectOf(cmp.Or(s.variables["SHELL"], "sh"))
+	pipeline := lastPipeline(s.script)
+	call, program := s.findIn(pipeline)
+	switch {
+	case s.hasReturn:
+		return cronline.Line{}, errReturn
+	case !isKnownShell:
+		return cronline.Line{}, errOtherShell
+	case s.hasOtherRun:
+		return cronline.Line{}, errOtherRun
+	case call == nil && s.isOutermost(), call != nil && s.script.Stmts[len(s.script.Stmts)-1].Background:
+		return cronline.Line{}, ErrGoesOn
+	case call == nil, pipeline.Negated:
+		return cronline.Line{}, errNested
+	case slices.ContainsFunc(call.Args[:program], s.changesUser):
+		return cronline.Line{}, errOtherUser
+	}
+	end := pipeline.End()
+	if pipeline.Semicolon.IsValid() {
+		end = pipeline.Semicolon
+	}
+	afterProgram := call.Args[program].End()
+	return cronline.Line{
+		Before:   s.Command[:pipeline.Pos().Offset()],
+		Probe:    s.probeOf(call, program, probe),
+		Pipeline: s.between(pipeline.Pos(), afterProgram) + " --retry-failed=true" + s.between(afterProgram, end),
+		Input:    s.Input,
+	}, nil
+}
+
+func (s Start) between(from, to syntax.Pos) string { return s.Command[from.Offset():to.Offset()] }
+
+// pipelines returns the commands that only ; & && and || separate.
+func pipelines(statements ...*syntax.Stmt) (all []*syntax.Stmt) {
+	for _, st := range statements {
+		if c, ok := st.Cmd.(*syntax.BinaryCmd); ok && !isPipe(c) {
+			all = append(all, pipelines(c.X, c.Y)...)
+		} else {
+			all = append(all, st)
+		}
+	}
+	return all
+}
+
+func lastPipeline(script *syntax.File) *syntax.Stmt {
+	all := pipelines(script.Stmts...)
+	return all[len(all)-1]
+}
+
+func (s Start) isOutermost() bool {
+	return slices.ContainsFunc(pipelines(s.script.Stmts...), func(st *syntax.Stmt) bool {
+		call, _ := s.findIn(st)
+		return call != nil
+	})
+}
+
+// findIn returns the stage of a pipeline that is the start, or nil, and which of its words is dlock.
+func (s Start) findIn(pipeline *syntax.Stmt) (call *syntax.CallExpr, program int) {
+	switch c := pipeline.Cmd.(type) {
+	case *syntax.BinaryCmd:
+		if call, program = s.findIn(c.X); call == nil {
+			return s.findIn(c.Y)
+		}
+	case *syntax.CallExpr:
+		program = slices.IndexFunc(c.Args, func(w *syntax.Word) bool { return s.expandsTo(w, s.call.args[0]) })
+		if program >= 0 && c.Args[0] == s.call.words[0] {
+			call = c
+		}
+	}
+	return call, program
+}
+
+func (s Start) expandsTo(w *syntax.Word, argument string) bool {
+	return slices.Equal(s.call.variables.arguments([]*syntax.Word{w}), []string{argument})
+}
+
+func (s Start) changesUser(w *syntax.Word) bool {
+	return slices.ContainsFunc(s.call.variables.arguments([]*syntax.Word{w}), func(arg string) bool {
+		return among(userWrappers, call{args: []string{arg}}.program())
+	})
+}
+
+// probeOf goes word by word, since a redirection may stand between them. It leaves out the job's own words where it can, so that
+// a $(…) among them only runs once.
+func (s Start) probeOf(call *syntax.CallExpr, program int, probe string) string {
+	var words []string
+	for _, a := range call.Assigns {
+		words = append(words, s.between(a.Pos(), a.End()))
+	}
+	for i, w := range call.Args {
+		switch {
+		case i == program:
+			words = append(words, probe)
+		case i > program && among("-- -c", w.Lit()) && s.expandsTo(call.Args[i-1], s.writtenName):
+			return strings.Join(words, " ") + " -- true"
+		default:
+			words = append(words, s.between(w.Pos(), w.End()))
+		}
+	}
+	return strings.Join(words, " ")
+}

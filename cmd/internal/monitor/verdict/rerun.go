@@ -1,0 +1,126 @@
+package verdict
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/cmd/internal/show/status"
+	"github.com/dlock/dlock/engine/schedule"
+	"github.com/dlock/dlock/internal/calendar"
+)
+
+// Rerun is the dlock run that dlock rerun is about to start.
+type Rerun struct {
+	Cron, OncePer string
+	Shared        []string // the locks of --also-shared
+	Waits         bool     // for a busy lock
+}
+
+// Decision says whether a rerun should start.
+type Decision int
+
+// The decisions.
+const (
+	Repeat   Decision = iota
+	Doubtful          // only a person can tell
+	Needless          // its latest run has succeeded
+	Unknown           // the service has no such job, so it may be the wrong one, or have lost the record of a success
+	Busy
+	Paused
+)
+
+// Judgment is a Decision with its reason.
+type Judgment struct {
+	Decision
+	Why  string
+	Lock string // the one that is Busy or Paused
+}
+
+// Judge decides by the state of the run's locks, of which the job's own comes first.
+func (r Rerun) Judge(locks []backend.Status, say status.Report) Judgment {
+	if j, found := r.obstacle(locks, say.Time); found {
+		return j
+	}
+	s := locks[0]
+	job, found := r.jobIn(s)
+	switch {
+	case !found:
+		return Judgment{Decision: Unknown}
+	case !job.Failed() && job.In > 0 && job.Skipped == nil && job.Ended != nil:
+		return Judgment{Decision: Needless, Why: "last run " + say.DescribeRun(*job.Ended)}
+	case laterRun(s, job) != nil:
+		return Judgment{Decision: Doubtful, Why: "a run without the job's schedule may have done its work: " + say.DescribeRun(*s.Last)}
+	case mayHaveSucceeded(s, job):
+		return Judgment{Decision: Doubtful, Why: "the end of its run wasn't recorded, but its lock shows a success: " + say.DescribeRun(*s.Last)}
+	case !r.hasScheduleOf(job):
+		return Judgment{Decision: Doubtful, Why: "its schedule has changed, so cron may still make up for that run"}
+	}
+	return Judgment{Decision: Repeat}
+}
+
+// obstacle finds a lock that would keep the job from starting after the shell has already emptied its >FILE.
+func (r Rerun) obstacle(locks []backend.Status, now time.Time) (Judgment, bool) {
+	for i, s := range locks {
+		if pause := schedule.PauseOf(s); pause != nil {
+			return Judgment{Paused, status.PauseNotice(pause).Describe(now), s.Name}, true
+		}
+		excludes := func(h backend.Holder) bool {
+			return h.Mode.Kind != backend.Shared || !slices.Contains(r.Shared, s.Name)
+		}
+		if slices.ContainsFunc(s.Holders, excludes) && (i == 0 || !r.Waits) {
+			return Judgment{Busy, status.DescribeHolders(s.Holders, 0), s.Name}, true
+		}
+	}
+	return Judgment{}, false
+}
+
+func (r Rerun) hasScheduleOf(job schedule.Health) bool {
+	if r.Cron != "" || job.Cron != "" {
+		return calendar.SameExpression(r.Cron, job.Cron)
+	}
+	return calendar.LengthOf(r.OncePer) == calendar.LengthOf(job.Period)
+}
+
+func (r Rerun) jobIn(s backend.Status) (schedule.Health, bool) {
+	jobs := status.PeriodicJobs(s)
+	if i := slices.IndexFunc(jobs, r.hasScheduleOf); i >= 0 {
+		return jobs[i], true
+	}
+	if len(jobs) == 1 {
+		return jobs[0], true
+	}
+	return schedule.Health{}, false
+}
+
+// mayHaveSucceeded reports whether a job only looks crashed because the service was away when its run ended.
+func mayHaveSucceeded(s backend.Status, job schedule.Health) bool {
+	if job.Ended == nil || job.Ended.Result != nil || s.Last == nil || !s.Last.Succeeded() {
+		return false
+	}
+	return s.Last.Ago-s.Last.Result.Took < job.Ended.Ago+time.Second
+}
+
+// Outcome returns the job's first start between two states of its lock, or nil. A run counts before a start that was refused,
+// which may be another host's. It also returns what that run has logged, if it has failed.
+func (r Rerun) Outcome(before, after backend.Status) (start *schedule.Event, log []string) {
+	var newest time.Time
+	if job, found := r.jobIn(before); found {
+		for _, e := range slices.Backward(job.Events) {
+			newest = before.Period.Now.Add(-e.Ago)
+		}
+	}
+	job, _ := r.jobIn(after)
+	var refused *schedule.Event
+	for _, e := range slices.Backward(job.Events) {
+		switch {
+		case e.Kind == schedule.Missed, !after.Period.Now.Add(-e.Ago).After(newest):
+		case e.Kind == schedule.Refused:
+			refused = cmp.Or(refused, &e)
+		default:
+			return &e, describeLog(job.Log)
+		}
+	}
+	return refused, nil
+}
