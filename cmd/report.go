@@ -46,10 +46,6 @@ func checkReportFlags(flags flagSet) error {
 
 // open checks that the report can be written, before the lock is taken.
 func (f *reportFlags) open(flags flagSet) error {
-	if err := checkReportFlags(flags); err != nil {
-		f.file = ""
-		return err
-	}
 	switch {
 	case flags.Changed("report"):
 		if err := atomicfile.Check(f.file); err != nil {
@@ -66,7 +62,7 @@ func (f *reportFlags) open(flags flagSet) error {
 		}
 		f.to = os.NewFile(uintptr(f.fd), "report")
 	}
-	return nil
+	return checkReportFlags(flags) // last, so that the file gets this error in place of an earlier result
 }
 
 // findReportFlags sets --report and --report-fd from a command line whose parsing has stopped at an earlier flag. The file
@@ -93,7 +89,7 @@ const (
 	outcomeOK      = "ok"      // the command returned 0
 	outcomeSkipped = "skipped" // the command already ran in this period, see --once-per
 	outcomeFailed  = "failed"  // the command returned something else
-	outcomeSignal  = "signal"  // a signal ended the command, or dlock before it began
+	outcomeSignal  = "signal"  // a signal ended or stopped the command, or ended dlock before it began
 	outcomeBusy    = "busy"    // the lock was not acquired
 	outcomeLost    = "lost"    // the lock was lost
 	outcomeMaxRun  = "max-run" // --max-run was reached
@@ -101,6 +97,8 @@ const (
 	outcomeCommand = "command" // the command was not found, or is not executable
 	outcomeUsage   = "usage"   // invalid flag, name or URL
 	outcomeDefect  = "defect"  // internal error
+
+	outcomeUnfinished = "unfinished" // dlock still runs, or was killed
 )
 
 // outcomeOf returns the outcome of a run that ended with e.
@@ -142,7 +140,8 @@ type runSummary struct {
 	PeriodStarted *bool  `json:"period_started,omitempty"` // of a periodic job whose lock was busy
 	Message       string `json:"message,omitempty"`
 
-	begun boottime.Instant
+	begun      boottime.Instant
+	terminated bool // the command was told to end
 }
 
 // lockSummary is the part of a summary that only exists if the lock was acquired.
@@ -190,6 +189,7 @@ func (s *runSummary) released(renewals int64) {
 
 // ended records how the command ended.
 func (s *runSummary) ended(r runner.Result) {
+	s.terminated = r.Terminated
 	if r.Signal != 0 {
 		s.CommandSignal = signalName(r.Signal)
 	} else {
@@ -203,6 +203,9 @@ func (s *runSummary) finish(e *exitError) {
 		e = &exitError{}
 	}
 	s.ExitCode, s.Outcome = e.code, outcomeOf(e)
+	if s.Outcome == outcomeOK && s.terminated { // a service needs the exit code 0, but the work may be half done
+		s.Outcome = outcomeSignal
+	}
 	if e.refusal != nil {
 		s.PeriodStarted = new(e.refusal.Started != nil)
 	}
@@ -224,12 +227,15 @@ func (a *app) runWithReport(o *runOptions, err error) (failed error) {
 			failed = &exitError{code: exitInternal, msg: fmt.Sprint(r)}
 		}
 		summary.finish(a.explain(o.name, failed))
-		a.writeReport(o, summary)
+		if err := a.writeReport(o.report, *summary); err != nil { // the exit code stays, since the command has run
+			a.ui.Warn(o.name, "cannot write the report: %v", err)
+		}
 		if r != nil {
 			panic(r)
 		}
 	}()
 	if err == nil {
+		a.markUnfinished(o.report, *summary)
 		err = a.run(o, summary)
 		err = a.named(o.name, err) // --path has its name only now
 	}
@@ -239,21 +245,36 @@ func (a *app) runWithReport(o *runOptions, err error) (failed error) {
 	return err
 }
 
-// writeReport writes the report. An error does not change the exit code, since the command has run.
-func (a *app) writeReport(o *runOptions, summary *runSummary) {
-	if o.report.file == "" && o.report.to == nil {
+// markUnfinished replaces the report of an earlier run, which would pass for this one's if dlock is killed. It creates no file,
+// since a script may wait for one. An empty file wouldn't do, because "jq -e" can succeed on it.
+func (a *app) markUnfinished(where reportFlags, summary runSummary) {
+	if !atomicfile.Replaces(where.file) {
 		return
+	}
+	summary.Outcome = outcomeUnfinished
+	summary.ExitCode = -1
+	_ = a.writeReport(where, summary) // if the cause lasts, the final report has the same error
+}
+
+// writeReport writes the report, if the user has asked for one. It removes an earlier report that it can't replace, as on a
+// full disk.
+func (a *app) writeReport(where reportFlags, summary runSummary) error {
+	if where.file == "" && where.to == nil {
+		return nil
 	}
 	summary.Name = secret.HideInName(summary.Name)
 	summary.Message = secret.Hide(summary.Message, a.ui.Args...)
 	var line bytes.Buffer
-	err := text.WriteJSON(&line, summary, false)
-	if err == nil && o.report.to != nil {
-		_, err = line.WriteTo(o.report.to)
-	} else if err == nil {
-		err = atomicfile.Write(o.report.file, line.Bytes())
+	if err := text.WriteJSON(&line, summary, false); err != nil {
+		return err
 	}
+	if where.to != nil {
+		_, err := line.WriteTo(where.to)
+		return err
+	}
+	err := atomicfile.Write(where.file, line.Bytes())
 	if err != nil {
-		a.ui.Warn(o.name, "cannot write the report: %v", err)
+		_ = atomicfile.Remove(where.file) // there may be none
 	}
+	return err
 }

@@ -47,6 +47,15 @@ func Remove(path string) error {
 	return os.Remove(path)
 }
 
+// Replaces reports whether Write would replace an existing file.
+func Replaces(path string) bool {
+	if unix.Access(path, unix.F_OK) != nil {
+		return false
+	}
+	_, found := FindDescriptor(path)
+	return !found
+}
+
 // Write replaces the file atomically. It keeps the permissions of a file of this user.
 func Write(path string, text []byte) error {
 	return Stream(path, func(w io.Writer) error {
