@@ -23,7 +23,7 @@ type EventKind int
 
 const (
 	Stopping             EventKind = iota // the stop signal was sent, because of a signal or MaxRun
-	Killing                               // SIGKILL was sent, because a second signal came while stopping
+	Killing                               // SIGKILL was sent, because SIGINT came while stopping
 	WaitingForBackground                  // the command ended, but its background processes run; repeated
 	StoppingBackground                    // the command's background processes were asked to end
 	NotPermitted                          // we lack the permission to signal some processes
