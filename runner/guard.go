@@ -41,6 +41,7 @@ type Guard struct {
 	cleanupInput    *os.File // from SetCleanup, or nil
 	prepared        chan struct{}
 	prepareErr      error // valid once prepared is closed
+	receipts        receipts
 
 	mu        sync.Mutex
 	orders    orders
@@ -209,12 +210,7 @@ func (g *Guard) read(timeout time.Duration) (data []byte, alive bool) {
 	if g.pid == 0 {
 		return nil, false
 	}
-	if !readable(g.socket, timeout) {
-		return nil, true
-	}
-	data = make([]byte, 4096)
-	n, err := unix.Read(g.socket, data)
-	return data[:max(n, 0)], n > 0 || err == unix.EINTR || err == unix.EAGAIN
+	return readHelper(g.socket, timeout)
 }
 
 // command tells the guard process what it guards.
@@ -346,8 +342,7 @@ func (g *Guard) dismiss() {
 // end kills the guard process, and returns how it has ended.
 func (g *Guard) end() (status unix.WaitStatus) {
 	if g.pid != 0 {
-		_ = unix.Kill(g.pid, unix.SIGKILL) // it is still our child
-		_, _ = unix.Wait4(g.pid, &status, 0, nil)
+		status = killChild(g.pid)
 		g.reaped(g.pid, status)
 	}
 	return status

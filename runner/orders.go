@@ -1,12 +1,9 @@
 package runner
 
 import (
-	"bytes"
 	"fmt"
 	"strings"
-	"syscall"
 
-	"github.com/dlock/dlock/internal/boottime"
 	"github.com/dlock/dlock/internal/proc"
 )
 
@@ -67,30 +64,4 @@ func parseOrders(line string) (orders, error) {
 	_, err := fmt.Sscanf(line, ordersFormat, &o.parent, &o.group, &o.tree, &o.pid, &o.start, &o.since, &o.kill, &o.end,
 		&o.mark, &o.tag, &o.known, &o.message, &o.verbose, &o.cleanup, &o.sharedGroup)
 	return o, err
-}
-
-// receipt is a line that the guard process writes to its parent when it is ready, and when
-// it is sent a signal after its first orders.
-type receipt struct {
-	signal syscall.Signal // 0: ready
-	at     boottime.Instant
-}
-
-const receiptFormat = "received %d at %d"
-
-func (r receipt) line() []byte {
-	return fmt.Appendf(nil, receiptFormat+"\n", int(r.signal), int64(r.at))
-}
-
-// parseReceipts returns the receipts among the lines of text.
-func parseReceipts(text []byte) []receipt {
-	var list []receipt
-	for line := range bytes.Lines(text) {
-		var signal int
-		var at int64
-		if _, err := fmt.Sscanf(string(line), receiptFormat+"\n", &signal, &at); err == nil {
-			list = append(list, receipt{syscall.Signal(signal), boottime.Instant(at)})
-		}
-	}
-	return list
 }

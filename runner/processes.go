@@ -134,19 +134,18 @@ func lives(p proc.Process) bool {
 	return alive
 }
 
-// living removes zombies and guard processes.
+// living removes zombies and helpers.
 func living(list []proc.Process) []proc.Process {
 	var alive []proc.Process
 	for _, p := range list {
-		if !p.Zombie && p.PID != os.Getpid() && !isGuard(p) {
+		if !p.Zombie && p.PID != os.Getpid() && !isHelper(p) {
 			alive = append(alive, p)
 		}
 	}
 	return alive
 }
 
-// isGuard reports whether a process is the guard process of any dlock run. Guard processes are
-// never killed: they end when their work is done.
+// isGuard reports whether a process is the guard process of any dlock run.
 func isGuard(p proc.Process) bool {
 	args, _ := dlockArgs(p)
 	return slices.Equal(args, []string{guardName})
@@ -157,7 +156,7 @@ func isGuard(p proc.Process) bool {
 func isNested(p proc.Process) bool {
 	args, isDlock := dlockArgs(p)
 	_, isFlock := flock.Arguments(args)
-	return isDlock && !isFlock && !slices.Equal(args, []string{guardName})
+	return isDlock && !isFlock && !namesHelper(args)
 }
 
 // dlockArgs returns the command line of a process, if that runs dlock.
