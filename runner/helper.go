@@ -14,7 +14,12 @@ import (
 
 // A helper is this program, started once more with its name as the whole command line. It serves one run, and ends by
 // itself, so no run signals it or takes it for a part of a job. No name contains "dlock", see guardName.
-var helperNames = []string{guardName, witnessName}
+var helperNames = []string{guardName, witnessName, copierName}
+
+const (
+	witnessName = "lock-witness"
+	copierName  = "lock-log"
+)
 
 // isHelper reports whether a process is a helper of any dlock run.
 func isHelper(p proc.Process) bool {
@@ -59,6 +64,8 @@ func init() {
 		guardMain()
 	case startedAs(witnessName):
 		witnessMain()
+	case startedAs(copierName):
+		copierMain()
 	default:
 		refuseIfRenamed()
 		return

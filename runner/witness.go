@@ -11,8 +11,6 @@ import (
 	"github.com/dlock/dlock/internal/boottime"
 )
 
-const witnessName = "lock-witness"
-
 // witness is a helper in the process group that we share with the command in a terminal. It reports the SIGTERM or SIGHUP
 // that it gets, which tells a signal for that group from one for this process alone. The kernel doesn't, and the guard must
 // stay outside the group to survive its SIGKILL. The zero value has received nothing.

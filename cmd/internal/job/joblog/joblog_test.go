@@ -77,6 +77,17 @@ func TestRunStandsBetweenTwoLines(t *testing.T) {
 	})
 }
 
+// awaitOutput can't sleep, since virtual time stands still while the log waits for its copier.
+func awaitOutput(t *testing.T, path, output string) {
+	for ; ; runtime.Gosched() {
+		text, err := os.ReadFile(path)
+		check(t, err)
+		if strings.HasSuffix(string(text), output) {
+			return
+		}
+	}
+}
+
 func TestRotation(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for name, c := range map[string]struct {
@@ -90,6 +101,7 @@ func TestRotation(t *testing.T) {
 		} {
 			f, path := begin(t)
 			write(t, f, "before\n")
+			awaitOutput(t, path, "before\n")
 			check(t, c.rotate(path))
 			write(t, f, c.after)
 			if got, _ := f.Close("exit code 1", true); !slices.Equal(got, c.want) {
@@ -118,7 +130,7 @@ func TestFailedWriteIsReportedWithTheLines(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, _ := begin(t)
 		write(t, f, "half a li")
-		check(t, f.Output().Close())
+		check(t, f.output.Close())
 		if lines, err := f.Close("exit code 1", true); err != os.ErrClosed || !slices.Equal(lines, []string{"half a li"}) {
 			t.Errorf("got %q and %v", lines, err)
 		}
