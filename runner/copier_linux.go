@@ -128,7 +128,7 @@ func (c *Copier) replace() (reports *os.File) {
 	}
 }
 
-// Finish returns when all that the command has written is in the log. An error means that some of it is missing, and is a
+// Finish returns when all that the command has written is in the log. An error means that some of it may be missing, and is a
 // syscall.Errno if the log has refused it. Call it after Command.Wait.
 func (c *Copier) Finish() error {
 	defer c.close()

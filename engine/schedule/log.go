@@ -16,12 +16,12 @@ const (
 	logHeadSize = 400 // the path, and what dlock itself has to say
 )
 
-// Log is what a failed run with --log has left for its alarm.
+// Log is what a run with --log has left for its alarm, if it has failed or could not write that log.
 type Log struct {
 	Path     string
 	Cause    string   // what dlock itself knows about the failure. It is stored as the first line
 	Lines    []string // the end of its output. Only an excerpt is stored
-	Unopened string   // in place of Lines: why dlock could not open the file
+	Unopened string   // in place of Lines: why dlock could not open the file or, after a success, write to it
 }
 
 // storedLog is a Log within its limits. It has no slice, so that starts stay comparable.
@@ -83,7 +83,7 @@ func (s storedLog) lines() []string {
 	return strings.FieldsFunc(s.Lines, func(r rune) bool { return r == '\n' })
 }
 
-// finish stores the result of a start, with its log if it has failed. It removes the logs of the job's earlier runs.
+// finish stores the result of a start, with its log if it has failed or could not write it. It removes the logs of the job's earlier runs.
 func (rec *record) finish(own *start, ran *backend.Result, log storedLog) {
 	for i, s := range rec.Starts {
 		if s.Length == own.Length {
@@ -92,7 +92,7 @@ func (rec *record) finish(own *start, ran *backend.Result, log storedLog) {
 	}
 	own.Result = ran
 	own.WarnAfter = 0
-	if !own.succeeded() {
+	if !own.succeeded() || log.Unopened != "" {
 		own.Log = log
 	}
 }

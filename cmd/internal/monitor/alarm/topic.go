@@ -23,6 +23,7 @@ const (
 	serversDown                   // the lock service works without some of its servers
 	lockProblem                   // such as a suspended holder
 	timeZones                     // of a lock. That problem lasts for days, and would hide its others
+	lostLog                       // of a job. It too can last for days
 	lintError                     // of a crontab line
 	neverStarted                  // the job of a crontab line
 )
@@ -30,6 +31,7 @@ const (
 // No lock name has a tab, so none of these topics can be taken for a lock's.
 const (
 	zoneSuffix       = "\ttime zones"
+	logSuffix        = "\tlog"
 	crontabPrefix    = "crontab\t" // verdict.Finding.Mistake follows
 	neverStartedRule = "never "    // begins such a Mistake, and the line's subject follows
 	degradedName     = "the lock service"
@@ -45,6 +47,8 @@ func topicOf(f verdict.Finding) topic {
 		return degraded
 	case f.Kind == verdict.OtherZone:
 		return topic{f.Lock + zoneSuffix, true}
+	case f.Kind == verdict.LostLog:
+		return topic{f.Lock + logSuffix, true}
 	}
 	return topic{f.Lock, f.Kind&(verdict.Problem|verdict.Unchecked|verdict.Unwritable) != 0}
 }
@@ -67,6 +71,8 @@ func (t topic) sort() alarmSort {
 		return lintError
 	case strings.HasSuffix(t.Lock, zoneSuffix):
 		return timeZones
+	case strings.HasSuffix(t.Lock, logSuffix):
+		return lostLog
 	case t.Intermittent:
 		return lockProblem
 	}
@@ -88,6 +94,8 @@ func (t topic) name() string {
 		return degradedName
 	case timeZones:
 		return strings.TrimSuffix(t.Lock, zoneSuffix)
+	case lostLog:
+		return strings.TrimSuffix(t.Lock, logSuffix)
 	}
 	return t.Lock
 }
