@@ -68,7 +68,7 @@ func TestCronOnTwoHosts(t *testing.T) {
 // An ordinary user without curl has the README's crontab as it is printed, on one host after the other.
 func TestCrontabOfTheReadme(t *testing.T) {
 	t.Parallel()
-	n := newNights(t, 0)
+	n := newNights(t, "exit 0")
 	if mailed, sent := n.night("web1"); mailed != "" || !strings.Contains(sent, "redis://") {
 		t.Errorf("the first host mailed %q, and sent %q as its greeting", mailed, sent)
 	}
@@ -87,7 +87,7 @@ func TestCrontabOfTheReadme(t *testing.T) {
 // The job of that crontab prints a password and fails on one host. The other cannot read its log, and still tells why.
 func TestAlarmComesFromTheOtherHost(t *testing.T) {
 	t.Parallel()
-	n := newNights(t, 3)
+	n := newNights(t, "exit 3")
 	firstMailed, sent := n.night("web1")
 	if strings.Contains(sent, "failed") {
 		t.Fatalf("the first host sent %q before the job had ended", sent)
@@ -107,6 +107,27 @@ func TestAlarmComesFromTheOtherHost(t *testing.T) {
 	}
 	if logged := read(t, filepath.Join(n.dir, "syslog.web2")); !strings.Contains(logged, "--notify-file") || strings.Contains(logged+stored, receiverKey) {
 		t.Errorf("cron's log should have the check's line, and not its key:\n%s", logged)
+	}
+}
+
+// The job of that crontab starts a daemon, which keeps its output. Cron's line ends, and the daemon goes on writing to the log.
+func TestCronJobLeavesALoggingDaemon(t *testing.T) {
+	t.Parallel()
+	n := newNights(t, `setsid sh /mnt/daemon & echo started >/dev/stderr`)
+	n.write("daemon", `until [ -e /mnt/go ]; do sleep 0.1; done
+seq 100000 && echo done >/dev/stderr && until grep -qx done ~/nightly.log; do sleep 0.1; done
+cp ~/nightly.log /mnt/copy.new && mv /mnt/copy.new /mnt/copy`)
+	if err := os.Chmod(filepath.Join(n.dir, "daemon"), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	if mailed, _ := n.night("web1"); mailed != "" {
+		t.Errorf("cron mailed %q", mailed)
+	}
+	n.write("go", "")
+	n.await("the daemon's output", func() bool { return exists(filepath.Join(n.dir, "copy")) })
+	want := regexp.MustCompile(`\A=== .*: started\nlogging in .*\n.*\nstarted\n=== .*: exit code 0 after \S+\n1\n(\d+\n)+100000\ndone\n\z`)
+	if log := read(t, filepath.Join(n.dir, "copy")); !want.MatchString(log) {
+		t.Errorf("the log begins with:\n%.500s", log)
 	}
 }
 
@@ -142,7 +163,8 @@ type nights struct {
 	messages chan string
 }
 
-func newNights(t *testing.T, jobExitCode int) nights {
+// newNights prepares a job that ends with lastSteps.
+func newNights(t *testing.T, lastSteps string) nights {
 	_, crontab, _ := strings.Cut(read(t, readme), "```crontab\n")
 	crontab, _, _ = strings.Cut(crontab, "```")
 	n := nights{newCrons(t), strings.Count(crontab, " dlock "), make(chan string, 100)}
@@ -156,7 +178,7 @@ func newNights(t *testing.T, jobExitCode int) nights {
 	n.write("authority", authority)
 	n.write("crontab", crontab)
 	n.write("zone", zoneAtNoon())
-	n.write("exit-code", strconv.Itoa(jobExitCode))
+	n.write("last-steps", lastSteps)
 	return n
 }
 
