@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"sync/atomic"
 	"syscall"
@@ -36,6 +37,11 @@ func StartCopier(log *os.File) (*Copier, error) {
 		return nil, err
 	}
 	reports, err := c.start()
+	for range guardRestarts {
+		if errors.Is(err, io.EOF) { // somebody has killed it
+			reports, err = c.start()
+		}
+	}
 	if err != nil {
 		c.input.Close()
 		c.close()
