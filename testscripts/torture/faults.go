@@ -45,6 +45,7 @@ func ProcessFaults() []Fault {
 		{"kill script", 3 * time.Second, killScript},
 		{"kill keeper", 8 * time.Second, killKeeper},
 		{"kill dlock of a cleared job", 6 * time.Second, killAdopter},
+		{"kill copier", 4 * time.Second, killCopier},
 		{"kill dlock and its release", 5 * time.Second, onRelease(signal(syscall.SIGKILL))},
 		{"kill dlock, stop its release", 7 * time.Second, onRelease(pause)},
 	}

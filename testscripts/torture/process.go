@@ -2,6 +2,7 @@ package torture
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -60,6 +61,7 @@ func Main(m *testing.M) int {
 type process struct {
 	*exec.Cmd
 	flavour string
+	log     string     // see Choice.Log
 	struck  sync.Mutex // held while a fault befalls it or its guard
 	hold    *hold
 	said    output
@@ -103,6 +105,7 @@ func (r *run) processes(contender int) {
 		if random.IntN(4) == 0 {
 			c.Flavour = []string{"child", "setsid"}[random.IntN(2)]
 		}
+		c.Log = filepath.Join(r.dir, fmt.Sprint("log-", uuid.NewString()))
 		way := r.Service.Ways[contender%len(r.Service.Ways)]
 		p := r.startProcess(contender, r.Locker(way, c), c)
 		r.add(p)
@@ -117,7 +120,7 @@ func (r *run) startProcess(contender int, args []string, c *Choice) *process {
 	id := uuid.NewString()
 	args = append(args, r.section, string(r.resource), string(c.Mode.Kind), strconv.Itoa(c.Mode.N),
 		strconv.FormatInt(c.Work.Milliseconds(), 10), c.Flavour)
-	p := &process{Cmd: exec.Command(args[0], args[1:]...), flavour: c.Flavour}
+	p := &process{Cmd: exec.Command(args[0], args[1:]...), flavour: c.Flavour, log: c.Log}
 	p.Env = append(os.Environ(), "TORTURE_ID="+id, r.debugLog)
 	p.Stderr = &p.said
 	p.WaitDelay = 10 * time.Second // a section that lives on has stderr
@@ -137,8 +140,11 @@ func (r *run) awaitProcess(p *process) {
 	p.hold.how = fmt.Sprintf("dlock %d: %s: %v; %s", p.Process.Pid, strings.Join(p.Args, " "), err, p.said.String())
 	r.finish(p.hold, err == nil)
 	r.tally.processes.Add(1)
-	if why := r.wrong(err, p.said.String()); why != "" {
-		r.t.Errorf("%s: %s\n%s", strings.Join(p.Args, " "), why, p.said.String())
+	logged, _ := os.ReadFile(p.log) // most have none
+	_ = os.Remove(p.log)
+	said := p.said.String() + string(logged)
+	if why := cmp.Or(r.wrong(err, said), wrongLog(string(logged))); why != "" {
+		r.t.Errorf("%s: %s\n%s", strings.Join(p.Args, " "), why, said)
 	}
 }
 
@@ -210,13 +216,13 @@ func children(pid int) []int {
 	return all
 }
 
-// guard is the child of a dlock that guards, commands are its others.
+// guard is the child of a dlock that guards, commands are its others without the copier.
 func (p *process) split() (guard int, commands []int) {
 	for _, child := range children(p.Process.Pid) {
 		name, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", child))
 		if strings.HasPrefix(string(name), "lock-guard") {
 			guard = child
-		} else {
+		} else if !strings.HasPrefix(string(name), copierName) {
 			commands = append(commands, child)
 		}
 	}
@@ -236,7 +242,7 @@ func (s *Service) anyMode(random interface{ IntN(int) int }) backend.Mode {
 }
 
 // Dlock returns command lines of dlock for Config.Locker: with a TTL, a
-// patience, a period, an outer run, a job without an environment, or as a script that locks itself, by chance.
+// log, a patience, a period, an outer run, a job without an environment, or as a script that locks itself, by chance.
 func Dlock() func(way string, c *Choice) []string {
 	program := Program("dlock")
 	return func(way string, c *Choice) []string {
@@ -246,6 +252,10 @@ func Dlock() func(way string, c *Choice) []string {
 			args = append(args, "-s")
 		case backend.Slots:
 			args = append(args, "--slots", fmt.Sprint(c.Mode.N))
+		}
+		last := []string{lockName}
+		if c.Random.IntN(3) == 0 {
+			last = []string{"--log", c.Log, lockName}
 		}
 		switch c.Random.IntN(30) {
 		case 0:
@@ -257,7 +267,7 @@ func Dlock() func(way string, c *Choice) []string {
 				args = append(args, "--once-per", "300ms")
 			}
 		case 3, 4:
-			return append([]string{program, "-q", "-b", way, "run", "--ttl", shortTTL.String(), fmt.Sprint("outer", c.Random.Uint32())}, append(args, lockName)...)
+			return append([]string{program, "-q", "-b", way, "run", "--ttl", shortTTL.String(), fmt.Sprint("outer", c.Random.Uint32())}, append(args, last...)...)
 		case 5, 6, 7:
 			c.Flavour = "cleared"
 			c.prolong()
@@ -269,7 +279,7 @@ func Dlock() func(way string, c *Choice) []string {
 		default:
 			args = append(args, "-w", "60s")
 		}
-		return append(args, lockName)
+		return append(args, last...)
 	}
 }
 

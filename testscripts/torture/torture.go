@@ -81,6 +81,7 @@ type Choice struct {
 	Mode    backend.Mode
 	Work    time.Duration
 	Flavour string // of the section
+	Log     string // a new file that the lock program may use for the section's output
 }
 
 // run is a harness at work.

@@ -69,7 +69,11 @@ func run(args []string) error {
 	if err != nil {
 		return err
 	}
-	return work(v, milliseconds(args[3]), args[4])
+	fmt.Println("entered")
+	if err := work(v, milliseconds(args[3]), args[4]); err != nil {
+		return err
+	}
+	return os.WriteFile("/dev/stdout", []byte("left\n"), 0) // this would empty a file
 }
 
 // work writes to the resource until the time is over or it is told to stop.
