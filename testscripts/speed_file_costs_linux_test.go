@@ -17,12 +17,12 @@ import (
 	"github.com/dlock/dlock/testkit/backendtest"
 )
 
-// compareCosts reports the median CPU time of a task on files, in turns with the dlock of -against. prepare gets a dlock
+// compareTimes reports the median time of a task on files, in turns with the dlock of -against. prepare gets a dlock
 // with a directory of its own, and returns a function that does the task once.
-func compareCosts(b *testing.B, prepare func(dlock wrapper, dir string) func() time.Duration) {
-	programs := map[string]string{"cpu-ms": filepath.Join(binDir, "dlock")}
+func compareTimes(b *testing.B, unit string, prepare func(dlock wrapper, dir string) func() time.Duration) {
+	programs := map[string]string{unit: filepath.Join(binDir, "dlock")}
 	if *speedAgainst != "" {
-		programs["other-cpu-ms"] = *speedAgainst
+		programs["other-"+unit] = *speedAgainst
 	}
 	tasks, costs := map[string]func() time.Duration{}, map[string][]time.Duration{}
 	for unit, program := range programs {
@@ -90,7 +90,7 @@ func usedNames(b *testing.B, dir string, n int) (names []string) {
 func BenchmarkFileCostHolders(b *testing.B) {
 	for _, n := range []int{0, 10, 100} {
 		b.Run(fmt.Sprint("holders=", n), func(b *testing.B) {
-			compareCosts(b, func(dlock wrapper, _ string) func() time.Duration {
+			compareTimes(b, "cpu-ms", func(dlock wrapper, _ string) func() time.Duration {
 				run := slices.Concat(dlock, wrapper{"run", "--shared", "j", "--"})
 				var holders []idleJob
 				for range n {
@@ -126,7 +126,7 @@ func BenchmarkFileCostPool(b *testing.B) {
 	for _, n := range []int{0, 2000} {
 		b.Run(fmt.Sprint("unrelated=", n), func(b *testing.B) {
 			lockUnrelatedFiles(b, n)
-			compareCosts(b, func(dlock wrapper, dir string) func() time.Duration {
+			compareTimes(b, "cpu-ms", func(dlock wrapper, dir string) func() time.Duration {
 				members := strings.Join(usedNames(b, dir, 256), ",")
 				return func() time.Duration { return dlock.cpuTime(b, "run", "--pool", members, "j", "--", "true") }
 			})
@@ -139,7 +139,7 @@ func BenchmarkFileCostForget(b *testing.B) {
 	for _, n := range []int{0, 2000} {
 		b.Run(fmt.Sprint("unrelated=", n), func(b *testing.B) {
 			lockUnrelatedFiles(b, n)
-			compareCosts(b, func(dlock wrapper, dir string) func() time.Duration {
+			compareTimes(b, "cpu-ms", func(dlock wrapper, dir string) func() time.Duration {
 				return func() time.Duration {
 					return dlock.cpuTime(b, append([]string{"forget"}, usedNames(b, dir, 1000)...)...)
 				}
