@@ -141,7 +141,11 @@ func (c *Copier) Finish() error {
 	_ = unix.Shutdown(c.runEnd, unix.SHUT_WR)
 	err := <-c.result
 	c.input.Close()
-	if pid := int(c.pid.Load()); pid != 0 && !c.hasWriters() {
+	switch pid := int(c.pid.Load()); {
+	case pid == 0:
+	case c.hasWriters():
+		followDaemon(pid, identify(c.pump.from))
+	default:
 		_, _ = unix.Wait4(pid, nil, 0, nil) // a container without an init process would collect a zombie for each run
 	}
 	return err

@@ -160,6 +160,46 @@ hardened_unit_keeps_its_guard() {
 	is_free job
 }
 
+# run_readme_job returns when systemd has also stopped what the job has left in its unit. It fails if that takes SIGKILL.
+run_readme_job() {
+	readme_job | program readme-job
+	systemd-run --quiet --wait --collect -p Type=oneshot -p User=root -p TimeoutStopSec=60 \
+		-E DLOCK_BACKEND_FILE=/etc/dlock/backend "$@" readme-job
+	in_job_log 'nightly: exit code 0'
+	in_job_log '^started$'
+	is_free nightly
+}
+
+daemon_logs_until_it_ends() {
+	touch /jobs/go
+	await in_job_log 'still here'
+	kill "$(cat /jobs/pid)"
+	await in_job_log 'last words'
+	await copier_is_gone
+}
+
+unit_stops_a_logged_daemon() {
+	daemon_job 'setsid -f talker'
+	run_readme_job
+	in_job_log 'last words'
+	copier_is_gone
+}
+
+# This is how cron's own unit treats what its jobs leave.
+logged_daemon_stays_in_its_unit() {
+	daemon_job 'setsid -f talker'
+	run_readme_job -p KillMode=process
+	daemon_logs_until_it_ends
+}
+
+# PAM moves this daemon out of the unit, so it outlives the unit's other processes.
+logged_daemon_leaves_its_unit() {
+	id person || useradd --create-home person
+	daemon_job 'su - person -c "setsid -f talker"'
+	run_readme_job
+	daemon_logs_until_it_ends
+}
+
 jobs_run_before_the_reboot() {
 	endless backup
 	echo 'systemd-notify --ready; while sleep 3; do systemd-notify WATCHDOG=1; done' | program work
@@ -245,6 +285,9 @@ case $BOOT in
 	fresh proc_subset_gets_a_remedy
 	fresh hardened_unit_keeps_its_guard
 	fresh filtered_unit_needs_chown_only_for_a_group
+	fresh unit_stops_a_logged_daemon
+	fresh logged_daemon_stays_in_its_unit
+	fresh logged_daemon_leaves_its_unit
 	fresh jobs_run_before_the_reboot
 	check jobs_are_paused
 	reboot

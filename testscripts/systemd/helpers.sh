@@ -76,6 +76,24 @@ program() {
 endless() { echo "echo $1 >>/jobs/log; exec sleep 7000" | program "$1"; }
 job_is_gone() { not pgrep -fx 'sleep 7000'; }
 
+# readme_job prints the command of the README's job. It runs backup.sh, and writes to $HOME/nightly.log.
+readme_job() { grep -m1 -o 'dlock run --cron .* --log .*backup.sh' /mnt/README.md; }
+
+# daemon_job installs a backup.sh that runs its arguments to start a daemon. That daemon keeps the job's output.
+daemon_job() {
+	program talker <<-'END'
+		trap 'seq 100000; echo last words; exit' TERM
+		echo $$ >/jobs/pid
+		until [ -e /jobs/go ]; do sleep 1; done
+		echo still here
+		while :; do sleep 1; done
+	END
+	echo "$*; until [ -s /jobs/pid ]; do sleep 1; done; echo started >/dev/stderr" | program backup.sh
+	rm -f /root/nightly.log
+}
+in_job_log() { grep -q -- "$1" /root/nightly.log; }
+copier_is_gone() { not pgrep -x lock-log; }
+
 # start_redis makes Redis stand for the network: it is out of reach except between the start and the stop of that target.
 start_redis() {
 	cat >$units/lock-server.service <<-END
