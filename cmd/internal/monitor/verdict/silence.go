@@ -4,7 +4,7 @@ import "slices"
 
 // CanBeSilenced reports whether a finding is about what a job has done. A silence never covers the faults of its lock, its lock
 // service or its crontab line.
-func (f Finding) CanBeSilenced() bool { return f.Kind&(AnyFailure|Missed|TooLong) != 0 }
+func (f Finding) CanBeSilenced() bool { return f.Kind&(AnyFailure|Missed|TooLong|LostLog) != 0 }
 
 // IsSilenced reports whether the silence of its lock covers a finding.
 func (c Checked) IsSilenced(f Finding) bool {
