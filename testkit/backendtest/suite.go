@@ -128,6 +128,7 @@ func conformance(limits backend.Limits) []test {
 		{"a lease without a length is refused", zeroTTL, nil},
 		{"a marker is not a token", markersAreNoTokens, nil},
 		{"a period is stored apart from the last run", periodIsStored, nil},
+		{"a lock that only has a period is listed, however long its name", periodAloneIsListed, nil},
 		{"one of several swaps of a period wins", periodSwapsExclude, nil},
 		{"a period that is kept stays so until it's forgotten", keptPeriodStaysKept, nil},
 		{"forgetting removes a damaged period", damagedPeriodIsForgotten, nil},
