@@ -147,6 +147,27 @@ func TestCopyKeepsTheSuccessBeforeAFailure(t *testing.T) {
 	}
 }
 
+// A failed job with --retry-failed is due at once, and not only in its next period.
+func TestCopyKeepsAJobDueForItsRetry(t *testing.T) {
+	monthly := Options{Period: named("month", time.UTC), RetryFailed: true}
+	hourly := Options{Period: named("hour", time.UTC)}.at("2h30m")
+	hourly.command = "another job"
+	for name, before := range map[string]func(*service){
+		"empty":            func(*service) {},
+		"with a newer job": func(s *service) { s.mustRun(t, hourly) },
+	} {
+		from, to := &service{}, otherService()
+		from.mustRun(t, monthly.at("2h").failing())
+		before(to)
+		to.receiveAt(t, from, mondayPlus("3h"))
+		jobs := to.jobsAt(t, mondayPlus("3h"))
+		i := slices.IndexFunc(jobs, Health.Failed)
+		if want := from.onlyJob(t, "3h"); i < 0 || jobs[i].In != want.In || jobs[i].RetryOnly != want.RetryOnly {
+			t.Errorf("destination %s: %+v, want %+v", name, jobs, want)
+		}
+	}
+}
+
 func TestCopyKeepsAFailedStartOfEitherService(t *testing.T) {
 	daily := cronIn(t, "0 2 * * *", time.UTC)
 	for _, swapped := range []bool{false, true} {
