@@ -11,6 +11,9 @@ import (
 	"testing"
 
 	"github.com/dlock/dlock/testkit/backendtest"
+	"github.com/dlock/dlock/testkit/consultest"
+	"github.com/dlock/dlock/testkit/etcdtest"
+	"github.com/dlock/dlock/testkit/mysqltest"
 	"github.com/dlock/dlock/testkit/postgrestest"
 	"github.com/dlock/dlock/testkit/redistest"
 	"github.com/dlock/dlock/testkit/tairtest"
@@ -87,6 +90,77 @@ func TestCopyWithinAnAccountsConnectionLimit(t *testing.T) {
 	if listed := tryDlock(t, 0, "inspect", "-b", url); strings.Count(listed, "job-") != 300 {
 		t.Errorf("jobs are missing:\n%s", listed)
 	}
+}
+
+// Administrators freeze the old server before a move, or have only a standby left.
+func TestCopyFromAReadOnlySource(t *testing.T) {
+	t.Parallel()
+	type fill func(url string)
+	for name, start := range map[string]func(*testing.T, fill) (url string){
+		"postgres": func(t *testing.T, fill fill) string {
+			server := postgrestest.Start(t)
+			fill(server.URL("d"))
+			server.Do("ALTER DATABASE d SET default_transaction_read_only = on")
+			return server.URL("d")
+		},
+		"postgres standby": func(t *testing.T, fill fill) string {
+			server := postgrestest.Start(t)
+			fill(server.URL("d"))
+			return server.Standby().URL("d")
+		},
+		"mysql": func(t *testing.T, fill fill) string {
+			server := mysqltest.Start(t)
+			fill(server.URL("d"))
+			server.Do("SET GLOBAL read_only = 1")
+			return server.URL("d")
+		},
+		"redis": func(t *testing.T, fill fill) string {
+			server := redistest.Start(t)
+			fill(server.URL())
+			redistest.SetUser(t, server, "default", "-@write")
+			return server.URL()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			from := start(t, func(url string) {
+				tryDlock(t, 0, "run", "-b", url, "--once-per=30d", "job", "true")
+				tryDlock(t, 0, "run", "-b", url, "--sequence=410", "deploy", "true")
+				tryDlock(t, 0, "run", "-b", url, "a plain lock", "true")
+			})
+			to := directory(t.TempDir(), 0)
+			tryDlock(t, 0, "copy", "-b", from, to)
+			tryDlock(t, 0, "run", "-b", to, "--once-per=30d", "job", "false")
+			tryDlock(t, 76, "run", "-b", to, "--sequence=409", "deploy", "true")
+		})
+	}
+}
+
+func TestCopyIgnoresAnotherProgramsKeyOnEtcd(t *testing.T) {
+	t.Parallel()
+	server := etcdtest.Start(t)
+	from, to := server.URL()+"/jobs", directory(t.TempDir(), 0)
+	tryDlock(t, 0, "run", "-b", from, "--once-per=30d", "job", "true")
+	put := func(key string) { server.Post("kv/put", map[string][]byte{"key": []byte(key), "value": []byte("controller")}) }
+	put("jobs/leader/1")
+	tryDlock(t, 0, "inspect", "-q", "-b", from, "leader")
+	tryDlock(t, 0, "copy", "-b", from, to)
+	put("jobs/job/1")
+	tryDlock(t, 75, "copy", "-b", from, to)
+}
+
+func TestCopyOfAPauseThatConsulCannotHold(t *testing.T) {
+	t.Parallel()
+	from, to := directory(t.TempDir(), 0), consultest.Start(t).URL()
+	token := tryDlock(t, 0, "acquire", "-q", "-b", from, "--ttl=72h", "job")
+	tryDlock(t, 0, "run", "-b", from, "--once-per=30d", "other", "true")
+	out := tryDlock(t, 75, "copy", "-b", from, to)
+	_, command, _ := strings.Cut(out, ": dlock ")
+	tryDlock(t, 0, strings.Fields(command)...)
+	if out := tryDlock(t, 75, "copy", "-b", from, to); !strings.Contains(out, "release this one") {
+		t.Errorf("the hint leads nowhere: %s", out)
+	}
+	tryDlock(t, 0, "release", "-b", from, "job", token)
+	tryDlock(t, 0, "copy", "-b", from, to)
 }
 
 // dlock doctor advises this move.
