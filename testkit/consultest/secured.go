@@ -175,16 +175,9 @@ func (l *Letter) Deliver() {
 
 // letter is the one that a request is, if it is to be held.
 func (p *Post) letter(r *http.Request) *Letter {
-	if r.URL.Path != "/v1/txn" {
+	ops := operationsOf(r)
+	if ops == nil {
 		return nil
-	}
-	body, _ := io.ReadAll(r.Body)
-	r.Body = io.NopCloser(bytes.NewReader(body))
-	var steps []struct{ KV *api.KVTxnOp }
-	_ = json.Unmarshal(body, &steps)
-	var ops api.KVTxnOps
-	for _, s := range steps {
-		ops = append(ops, s.KV)
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -195,4 +188,19 @@ func (p *Post) letter(r *http.Request) *Letter {
 		}
 	}
 	return nil
+}
+
+// operationsOf returns the operations of a transaction, or nil for any other request.
+func operationsOf(r *http.Request) (ops api.KVTxnOps) {
+	if r.URL.Path != "/v1/txn" {
+		return nil
+	}
+	body, _ := io.ReadAll(r.Body)
+	r.Body = io.NopCloser(bytes.NewReader(body))
+	var steps []struct{ KV *api.KVTxnOp }
+	_ = json.Unmarshal(body, &steps)
+	for _, s := range steps {
+		ops = append(ops, s.KV)
+	}
+	return ops
 }
