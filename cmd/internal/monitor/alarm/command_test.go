@@ -22,3 +22,15 @@ func TestAMailProgramFindsTheAlarmInTheBody(t *testing.T) {
 		t.Errorf("the body is %q, want %q", body, details)
 	}
 }
+
+func TestOnlyTheSubjectBecomesASCII(t *testing.T) {
+	const details = "büro: failed…\n"
+	var sent strings.Builder
+	command := Command{Text: "cat", Limit: time.Minute, Stdout: &sent}
+	if err := command.Deliver(t.Context(), "dlock: 1 new alarm (file:///a%20b…, namespace büro)\n"+details); err != nil {
+		t.Fatal(err)
+	}
+	if want := "dlock: 1 new alarm (file:///a%20b..., namespace b%C3%BCro)\n\n" + details; sent.String() != want {
+		t.Errorf("got %q, want %q", sent.String(), want)
+	}
+}
