@@ -43,8 +43,14 @@ type Named struct {
 	Title   string // what it calls itself. Only a terminal may show that
 }
 
-// Program returns a name for the process that may leave this host.
-func (n Named) Program() string { return cmp.Or(n.Command, "an unknown program") }
+// Program returns a name for the process that may leave this host. It may wait for a file system, so the loop that stops a job
+// must not call it.
+func (n Named) Program() string {
+	if n.Command != "" {
+		return n.Command
+	}
+	return cmp.Or(proc.ProgramCalled(n.Title), "an unknown program")
+}
 
 // reportOn reports an event about the processes in list that still run. If all have ended, it reports nothing, and
 // returns false. Without /proc, all count as running.

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 )
 
@@ -19,19 +20,50 @@ func Title(pid int) string {
 	return title
 }
 
-// fileTimeout is how long Name waits for the files of a process, which may be on a server that hangs.
+// fileTimeout is how long a search waits for the files of a process, which may be on a server that hangs.
 const fileTimeout = time.Second
 
 // Name returns the program and script of a process as its command line has them, but only as far as such files exist. Otherwise
 // it returns ExecutableName.
 func Name(pid int) string {
+	return cmp.Or(searchFiles(func() string { return existingProgram(pid) }), ExecutableName(pid))
+}
+
+// ProgramCalled returns the name of the executable file that a Title begins with, or "" if this process finds no such file. It
+// names a process whose executable is hidden, and that may have ended.
+func ProgramCalled(title string) string {
+	firstWord, _, _ := strings.Cut(title, " ")
+	return searchFiles(func() string {
+		for _, program := range []string{title, firstWord} { // a path may contain blanks
+			if isProgram(os.Getpid(), program) {
+				return path.Base(program)
+			}
+		}
+		return ""
+	})
+}
+
+// hangingSearches counts the searches that have outlasted fileTimeout and still go on.
+var hangingSearches atomic.Int32
+
+// searchFiles returns the result of search, or "" after fileTimeout. While one search hangs it starts no other, so a list of
+// processes only waits once.
+func searchFiles(search func() string) string {
+	if hangingSearches.Load() > 0 {
+		return ""
+	}
 	found := make(chan string, 1)
-	go func() { found <- existingProgram(pid) }()
+	go func() { found <- search() }()
 	select {
 	case name := <-found:
-		return cmp.Or(name, ExecutableName(pid))
+		return name
 	case <-time.After(fileTimeout):
-		return ExecutableName(pid)
+		hangingSearches.Add(1)
+		go func() {
+			<-found
+			hangingSearches.Add(-1)
+		}()
+		return ""
 	}
 }
 
