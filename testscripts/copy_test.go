@@ -140,7 +140,9 @@ func TestCopyIgnoresAnotherProgramsKeyOnEtcd(t *testing.T) {
 	server := etcdtest.Start(t)
 	from, to := server.URL()+"/jobs", directory(t.TempDir(), 0)
 	tryDlock(t, 0, "run", "-b", from, "--once-per=30d", "job", "true")
-	put := func(key string) { server.Post("kv/put", map[string][]byte{"key": []byte(key), "value": []byte("controller")}) }
+	put := func(key string) {
+		server.Post("kv/put", map[string][]byte{"key": []byte(key), "value": []byte("controller")})
+	}
 	put("jobs/leader/1")
 	tryDlock(t, 0, "inspect", "-q", "-b", from, "leader")
 	tryDlock(t, 0, "copy", "-b", from, to)

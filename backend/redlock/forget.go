@@ -33,7 +33,7 @@ func (b *Backend) Forget(ctx context.Context, name string) error {
 		return err
 	}
 	c := h.(*hold).client
-	c.keys = append(c.keys, rediscommon.SideKey(c.keys[keyMeta], "q"), rediscommon.SideKey(c.keys[keyMeta], "w"))
+	c.keys = append(c.keys, c.forgottenKey(), rediscommon.SideKey(c.keys[keyMeta], "q"), rediscommon.SideKey(c.keys[keyMeta], "w"))
 	forget := c.change("forget", name)
 	_, err = agreed(b, ask(ctx, b, reportLimit, func(ctx context.Context, s *server) (struct{}, error) {
 		for n := 1; ; n++ { // a minority may still know the last holder, whose release is about to arrive

@@ -99,7 +99,7 @@ func (b *Backend) problem(answers []answer[redis.Reply]) string {
 
 // status combines the answers of all servers about one lock.
 func (b *Backend) status(name, key string, views []answer[redis.Reply]) backend.Status {
-	replies, err := agreed(b, views)
+	_, err := agreed(b, views)
 	s := backend.Status{Name: name, Err: err}
 	if i := slices.IndexFunc(views, func(a answer[redis.Reply]) bool { return errors.Is(a.err, backend.ErrNewerFormat) }); i >= 0 {
 		s.Err = views[i].err
@@ -109,10 +109,15 @@ func (b *Backend) status(name, key string, views []answer[redis.Reply]) backend.
 	}
 	var states []state
 	var periods []period
-	for _, r := range replies {
-		one := decodeLock(r)
+	var shown []answer[period]
+	for _, v := range views {
+		if v.err != nil {
+			continue
+		}
+		one := decodeLock(v.value)
 		states = append(states, one.state)
 		periods = append(periods, one.period)
+		shown = append(shown, answer[period]{server: v.server, value: one.period})
 		if one.state.size > rediscommon.MaxToken {
 			s.Problems = []string{rediscommon.LargeValue(key)}
 		}
@@ -123,6 +128,7 @@ func (b *Backend) status(name, key string, views []answer[redis.Reply]) backend.
 	}
 	s.Fence, s.Last = b.lastFence(states, len(s.Holders) > 0), lastRun(states, running)
 	if p := latestPeriod(periods); p.Text != nil {
+		p.Keep = b.repairFor(name, shown)
 		s.Period = &p
 	}
 	return s

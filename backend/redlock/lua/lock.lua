@@ -123,13 +123,14 @@ function operations.revoke(s, token, name)
   return { 'done' }
 end
 
--- Forgets a lock that is free, or that token holds for this purpose. Further keys are the queue of format 1.
+-- Forgets a lock that is free, or that token holds for this purpose. The keys after FORGOTTEN are the queue of format 1.
 function operations.forget(s, token, name)
   if s.value and s.value ~= token then return { 'busy' } end
   view_period(PERIOD) -- fails if the key does not belong to dlock
   redis.call('zrem', INDEX, name)
-  for _, key in ipairs({ HOLDERS, unpack(KEYS, 7) }) do redis.pcall('zremrangebyscore', key, '-inf', '+inf') end
+  for _, key in ipairs({ HOLDERS, unpack(KEYS, 8) }) do redis.pcall('zremrangebyscore', key, '-inf', '+inf') end
   redis.call('del', LOCK, META, PERIOD)
+  redis.call('set', FORGOTTEN, 1, 'px', FORGOTTEN_MS)
   if (tonumber(s.m.f) or 0) >= micros then -- this server's clock cannot replace the fencing token yet
     redis.call('hset', META, 'f', s.m.f)
     redis.call('pexpire', META, math.ceil((s.m.f - micros) / 1000) + 1000)
