@@ -74,13 +74,20 @@ func otherSlotsAreAnError(t *testing.T, e *env) {
 // otherSlotsAreAnErrorInLine: some services see it at once, others when those who
 // wait for the first number hold the lock.
 func otherSlotsAreAnErrorInLine(t *testing.T, e *env) {
-	h := e.acquire(t, Request("j", Exclusive))
-	first := e.wait(t, Request("j", Slots(2)), 1)
-	second := Acquire(t, e.client(t), Request("j", Slots(3)))
-	MustRelease(t, h)
-	two := first.Hold(t)
-	mustBe(t, "another number of slots behind a waiter", second.Err(t), backend.ErrInvalid)
-	MustRelease(t, two)
+	untilInOrder(t, func(name string) bool {
+		h := e.acquire(t, Request(name, Exclusive))
+		first := e.wait(t, Request(name, Slots(2)), 1)
+		second := Acquire(t, e.client(t), Request(name, Slots(3)))
+		began := time.Now()
+		MustRelease(t, h)
+		_, err := second.Result(t)
+		if err == nil && wasSlow(began) {
+			return false
+		}
+		mustBe(t, "another number of slots behind a waiter", err, backend.ErrInvalid)
+		MustRelease(t, first.Hold(t))
+		return true
+	})
 }
 
 func manyContenders(t *testing.T, e *env) {

@@ -194,6 +194,8 @@ func (w *Waiter) Hold(t testing.TB) backend.Hold {
 	return r.hold
 }
 
+func (w *Waiter) hasAnswer() bool { return len(w.done) > 0 }
+
 // StillWaits fails if the waiter has an answer by now.
 func (w *Waiter) StillWaits(t testing.TB) {
 	t.Helper()

@@ -97,9 +97,7 @@ func inspectWaiters(t *testing.T, e *env) {
 		t.Errorf("waiters %+v, want the oldest first", shown)
 	}
 	MustRelease(t, h)
-	for _, w := range waiters {
-		MustRelease(t, w.Hold(t))
-	}
+	releaseInAnyOrder(t, waiters...)
 }
 
 func inspectFree(t *testing.T, e *env) {

@@ -135,19 +135,25 @@ func wipeUnder(t *testing.T, e *env, holder backend.Backend, h backend.Hold, w *
 
 // vanishedAfterHandOver wipes the lock before the last waiter has had a reason to look at the new holder.
 func vanishedAfterHandOver(t *testing.T, e *env) {
-	withTTL := func(more time.Duration) backend.Request {
-		req := Request("j", Exclusive)
+	withTTL := func(name string, more time.Duration) backend.Request {
+		req := Request(name, Exclusive)
 		req.TTL = max(e.limits.MinTTL, 6*time.Second) + more
 		return req
 	}
-	first, second := e.acquire(t, withTTL(0)), e.Dial(e.namespace)
-	stopRenewing := keepRenewing(t, first)
-	ahead := Wait(t, second, withTTL(5*time.Second))
-	e.inQueue(t, "j", 1)
-	last := e.wait(t, withTTL(0), 2)
-	stopRenewing()
-	MustRelease(t, first)
-	wipeUnder(t, e, second, ahead.Hold(t), last)
+	untilInOrder(t, func(name string) bool {
+		first, second := e.acquire(t, withTTL(name, 0)), e.Dial(e.namespace)
+		stopRenewing := keepRenewing(t, first)
+		ahead := Wait(t, second, withTTL(name, 5*time.Second))
+		e.inQueue(t, name, 1)
+		last := e.wait(t, withTTL(name, 0), 2)
+		stopRenewing()
+		if !getsItFirst(t, first, ahead, last) {
+			_ = second.Close()
+			return false
+		}
+		wipeUnder(t, e, second, ahead.Hold(t), last)
+		return true
+	})
 }
 
 func fenceAfterWipe(t *testing.T, e *env) {

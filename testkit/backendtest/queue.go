@@ -13,81 +13,6 @@ import (
 	"github.com/dlock/dlock/backend"
 )
 
-// shortestTurn is the time after which some services let others overtake a waiter that hasn't taken the free lock, because
-// it may have crashed (docs/how-it-works.md). A paused server has the same effect.
-const shortestTurn = time.Second
-
-// waitersGetInInOrder starts again if a waiter was overtaken in a slow hand-over, which proves nothing either way.
-func waitersGetInInOrder(t *testing.T, e *env) {
-	Eventually(t, "five waiters get the lock in order", func() bool {
-		h := e.acquire(t, Request("j", Exclusive))
-		var waiters []*Waiter
-		for i := range 5 {
-			waiters = append(waiters, e.wait(t, Request("j", Exclusive), i+1))
-		}
-		inOrder := true
-		for len(waiters) > 0 {
-			began := time.Now()
-			MustRelease(t, h)
-			next := firstAnswered(t, waiters)
-			if inOrder && next > 0 && time.Since(began) < shortestTurn {
-				t.Fatalf("a waiter has overtaken %d others", next)
-			}
-			inOrder = inOrder && next == 0
-			h = waiters[next].Hold(t)
-			waiters = slices.Delete(waiters, next, next+1)
-			for _, other := range waiters {
-				other.StillWaits(t)
-			}
-		}
-		MustRelease(t, h)
-		return inOrder
-	})
-}
-
-// firstAnswered waits until one of the waiters has its answer, and returns its index.
-func firstAnswered(t *testing.T, waiters []*Waiter) (i int) {
-	t.Helper()
-	Eventually(t, "a waiter's turn", func() bool {
-		i = slices.IndexFunc(waiters, func(w *Waiter) bool { return len(w.done) > 0 })
-		return i >= 0
-	})
-	return i
-}
-
-func writerIsNotStarved(t *testing.T, e *env) {
-	reader := e.acquire(t, Request("j", Shared))
-	writer := e.wait(t, Request("j", Exclusive), 1)
-	e.busy(t, Request("j", Shared)) // does not pass the writer
-	later := e.wait(t, Request("j", Shared), 2)
-	MustRelease(t, reader)
-	w := writer.Hold(t)
-	later.StillWaits(t)
-	MustRelease(t, w)
-	MustRelease(t, later.Hold(t))
-}
-
-func readersEnterTogether(t *testing.T, e *env) {
-	for _, mode := range []backend.Mode{Shared, Slots(3)} {
-		h := e.acquire(t, Request("j", Exclusive))
-		var waiters []*Waiter
-		for i := range 3 {
-			waiters = append(waiters, e.wait(t, Request("j", mode), i+1))
-		}
-		last := e.wait(t, Request("j", Exclusive), 4)
-		MustRelease(t, h)
-		var holds []backend.Hold
-		for _, w := range waiters {
-			holds = append(holds, w.Hold(t)) // while those before it hold
-		}
-		last.StillWaits(t)
-		for _, h := range holds {
-			MustRelease(t, h)
-		}
-		MustRelease(t, last.Hold(t))
-	}
-}
-
 func slotsWaitForAnyHolder(t *testing.T, e *env) {
 	for _, owned := range e.owned() {
 		request := func() backend.Request { return owned.apply(Request("j", Slots(2))) }
@@ -105,51 +30,50 @@ func slotsWaitForAnyHolder(t *testing.T, e *env) {
 
 func noWaitIsBusyAtOnce(t *testing.T, e *env) {
 	h := e.acquire(t, Request("j", Exclusive))
-	silent := Request("j", Exclusive)
-	silent.Waiting = func(backend.Wait) error { t.Error("it does not wait, and says that it does"); return nil }
-	busy := e.busy(t, silent)
+	silent := func() backend.Request { // a token is used up if a paused server has made it withdraw
+		req := Request("j", Exclusive)
+		req.Waiting = func(backend.Wait) error { t.Error("it does not wait, and says that it does"); return nil }
+		return req
+	}
+	busy := e.busy(t, silent())
 	onlyHolder(t, busy, h)
 	if busy.Ahead != 0 {
 		t.Errorf("%d ahead, want none", busy.Ahead)
 	}
 	next := e.wait(t, Request("j", Exclusive), 1)
-	if busy := e.busy(t, silent); busy.Ahead != e.ahead(1) {
-		t.Errorf("%d ahead, want %d", busy.Ahead, e.ahead(1))
-	}
+	// After a pause of the server, the waiter may have to queue again.
+	Eventually(t, "the waiter counts as ahead", func() bool { return e.busy(t, silent()).Ahead == e.ahead(1) })
 	MustRelease(t, h)
 	MustRelease(t, next.Hold(t))
-	e.free(t, silent)
+	e.free(t, silent())
 }
 
 func waitingIsReportedOnce(t *testing.T, e *env) {
-	req := Request("j", Exclusive)
-	reports := make(chan backend.Wait, 100)
-	req.Waiting = func(w backend.Wait) error { reports <- w; return nil }
-	MustRelease(t, e.acquire(t, req)) // without a wait
-	h := e.acquire(t, Request("j", Exclusive))
-	first := e.wait(t, Request("j", Exclusive), 1)
-	req.Token = Request("j", Exclusive).Token
-	second := Acquire(t, e.client(t), req)
-	report := Receive(t, reports, "the beginning of the wait")
-	onlyHolder(t, &backend.BusyError{Holders: report.Holders}, h)
-	if report.Ahead != e.ahead(1) {
-		t.Errorf("%d ahead, want %d", report.Ahead, e.ahead(1))
-	}
-	MustRelease(t, h)
-	releaseInAnyOrder(t, first, second)
-	if n := len(reports); n != 0 {
-		t.Errorf("%d reports too many", n)
-	}
-}
-
-// releaseInAnyOrder releases the lock once for each of two waiters, whichever gets it first.
-func releaseInAnyOrder(t *testing.T, a, b *Waiter) {
-	t.Helper()
-	if firstAnswered(t, []*Waiter{a, b}) == 1 {
-		a, b = b, a
-	}
-	MustRelease(t, a.Hold(t))
-	MustRelease(t, b.Hold(t))
+	untilInOrder(t, func(name string) bool {
+		req := Request(name, Exclusive)
+		reports := make(chan backend.Wait, 100)
+		req.Waiting = func(w backend.Wait) error { reports <- w; return nil }
+		MustRelease(t, e.acquire(t, req)) // without a wait
+		h := e.acquire(t, Request(name, Exclusive))
+		began := time.Now()
+		first := e.wait(t, Request(name, Exclusive), 1)
+		req.Token = uuid.NewString()
+		second := Acquire(t, e.client(t), req)
+		report := Receive(t, reports, "the beginning of the wait")
+		if report.Ahead < e.ahead(1) && wasSlow(began) {
+			return false
+		}
+		onlyHolder(t, &backend.BusyError{Holders: report.Holders}, h)
+		if report.Ahead != e.ahead(1) {
+			t.Errorf("%d ahead, want %d", report.Ahead, e.ahead(1))
+		}
+		MustRelease(t, h)
+		releaseInAnyOrder(t, first, second)
+		if n := len(reports); n != 0 {
+			t.Errorf("%d reports too many", n)
+		}
+		return true
+	})
 }
 
 func refusedWait(t *testing.T, e *env) {
@@ -192,20 +116,6 @@ func cancelledWaiter(t *testing.T, e *env) {
 	next := e.wait(t, Request("j", Exclusive), 1)
 	MustRelease(t, h)
 	MustRelease(t, next.Hold(t))
-}
-
-func cancelledHead(t *testing.T, e *env) {
-	h := e.acquire(t, Request("j", Shared))
-	head := e.wait(t, Request("j", Exclusive), 1)
-	reader := e.wait(t, Request("j", Shared), 2)
-	writer := e.wait(t, Request("j", Exclusive), 3)
-	head.Cancel(errors.New("enough"))
-	second := reader.Hold(t) // nothing stands between the readers now
-	_ = head.Err(t)
-	writer.StillWaits(t)
-	MustRelease(t, h)
-	MustRelease(t, second)
-	MustRelease(t, writer.Hold(t))
 }
 
 // Crowd is a number of clients that wait for one lock, and then have it one after the other.
