@@ -32,9 +32,12 @@ func leaseStretch(limits backend.Limits) time.Duration {
 	return 1
 }
 
+// LongestPause returns the longest PauseRequest.For that a service allows.
+func LongestPause(limits backend.Limits) time.Duration { return limits.MaxTTL * leaseStretch(limits) }
+
 // CheckPause returns an error if the service can't keep a pause for so long.
 func CheckPause(limits backend.Limits, d time.Duration) error {
-	switch longest := limits.MaxTTL * leaseStretch(limits); {
+	switch longest := LongestPause(limits); {
 	case limits.NoDetached != "":
 		return fmt.Errorf("%w: this lock service can't keep a pause: %s", backend.ErrInvalid, limits.NoDetached)
 	case d > longest:

@@ -158,7 +158,7 @@ func TestCopyOfAPauseThatConsulCannotHold(t *testing.T) {
 	out := tryDlock(t, 75, "copy", "-b", from, to)
 	_, command, _ := strings.Cut(out, ": dlock ")
 	tryDlock(t, 0, strings.Fields(command)...)
-	if out := tryDlock(t, 75, "copy", "-b", from, to); !strings.Contains(out, "release this one") {
+	if out := tryDlock(t, 75, "copy", "-b", from, to); !strings.Contains(out, "end this one") {
 		t.Errorf("the hint leads nowhere: %s", out)
 	}
 	tryDlock(t, 0, "release", "-b", from, "job", token)

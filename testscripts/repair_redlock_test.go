@@ -38,7 +38,8 @@ func TestRedlockHistoryOutlivesEveryServer(t *testing.T) {
 		t.Fatalf("no alarm: %s", out)
 	}
 	tryDlock(t, 0, "inspect", "-b", url, "--check", "--notify=true") // no report lists this receiver's record
-	pause := tryDlock(t, 0, "acquire", "-q", "-b", url, "--ttl=1h", "paused")
+	pause := func() { tryDlock(t, 0, "pause", "-b", url, "--allow-unknown", "--for=1h", "paused") }
+	pause()
 	records := max(periodsOn(t, servers[0]), periodsOn(t, servers[1]))
 	for i, s := range servers {
 		s.Restart()
@@ -49,8 +50,8 @@ func TestRedlockHistoryOutlivesEveryServer(t *testing.T) {
 		if out := check(); out != "" || periodsOn(t, s) < records {
 			t.Errorf("server %d has %d of %d records, and the check says: %s", i, periodsOn(t, s), records, out)
 		}
-		backendtest.Eventually(t, "a renewal restores the pause", func() bool {
-			tryDlock(t, 0, "renew", "-b", url, "paused", pause)
+		backendtest.Eventually(t, "extending the pause restores it", func() bool {
+			pause()
 			return s.Client().Exists(t.Context(), "dlock:{paused}").Val() == 1
 		})
 	}
