@@ -3,17 +3,20 @@
 package testscripts
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"os/exec"
 	"path"
 	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
 
+	"github.com/dlock/dlock/testkit/backendtest"
 	"github.com/dlock/dlock/testkit/consultest"
 	"github.com/dlock/dlock/testkit/etcdtest"
 	"github.com/dlock/dlock/testkit/mysqltest"
@@ -109,4 +112,25 @@ func leaseServer(t *testing.T) string {
 		t.Fatal(err)
 	}
 	return "k8s:///jobs?kubeconfig=" + file
+}
+
+// The log never gets a line out, so anything that waited for it would wait forever. debuglog.TestBlockedOutput has the times.
+func TestBlockedDebugLogHoldsUpNothingOnRedis(t *testing.T) {
+	t.Parallel()
+	url, pipe := redistest.Start(t).URL(), fullPipe(t)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
+	defer cancel()
+	const outlastLease = `trap 'touch stopped; exit' TERM; sleep 10; touch outlasted; sleep 300 & wait`
+	run := exec.CommandContext(ctx, "dlock", "run", "--debug", "-b", url, "--ttl", "9s", "job", "-c", "exec 2>/dev/null; "+outlastLease)
+	run.Dir = t.TempDir()
+	run.Env = append(os.Environ(), "DLOCK_DEBUG_LOG="+pipe.Name())
+	run.Stderr = pipe
+	if err := run.Start(); err != nil {
+		t.Fatal(err)
+	}
+	backendtest.Eventually(t, "the job outlasts its first lease", func() bool { return exists(filepath.Join(run.Dir, "outlasted")) })
+	wantExit(t, exec.Command("dlock", "release", "-b", url, "--force", "--yes", "job"), 0)
+	if code := exitCode(run.Wait()); code != 76 || !exists(filepath.Join(run.Dir, "stopped")) {
+		t.Errorf("exit code %d, want 76 after SIGTERM", code)
+	}
 }

@@ -3,6 +3,7 @@
 package testscripts
 
 import (
+	"net"
 	"syscall"
 	"testing"
 
@@ -33,3 +34,25 @@ func signalsWhileConnecting(t *testing.T, url func(addr string) string) {
 }
 
 func redisURL(addr string) string { return "redis://" + addr }
+
+// silentListener accepts connections and says nothing. It tells of each.
+func silentListener(t *testing.T) (addr string, accepted chan net.Conn) {
+	t.Helper()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { l.Close() })
+	accepted = make(chan net.Conn, 100)
+	go func() {
+		for {
+			c, err := l.Accept()
+			if err != nil {
+				return
+			}
+			t.Cleanup(func() { c.Close() })
+			accepted <- c
+		}
+	}()
+	return l.Addr().String(), accepted
+}

@@ -1,38 +1,15 @@
-//go:build linux
+//go:build linux && testall
 
 package testscripts
 
 import (
 	"io"
-	"net"
 	"regexp"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 )
-
-// silentListener accepts connections and says nothing. It tells of each.
-func silentListener(t *testing.T) (addr string, accepted chan net.Conn) {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { l.Close() })
-	accepted = make(chan net.Conn, 100)
-	go func() {
-		for {
-			c, err := l.Accept()
-			if err != nil {
-				return
-			}
-			t.Cleanup(func() { c.Close() })
-			accepted <- c
-		}
-	}()
-	return l.Addr().String(), accepted
-}
 
 // oneErrorOneHint is what run says of a service that does not work.
 var oneErrorOneHint = regexp.MustCompile(`^dlock: error: j: [^\n]+\ndlock: hint: [^\n]+: dlock doctor --backend [^\n]+\n$`)

@@ -121,7 +121,10 @@ func manyContendersForSlots(t *testing.T, e *env) {
 // contend lets several clients take the lock "j" in turn, so many rounds each. A slow service may do fewer.
 func contend(t *testing.T, e *env, clients, rounds int, mode backend.Mode, work func(backend.Backend, backend.Hold)) {
 	var wg sync.WaitGroup
-	enough := time.Now().Add(20 * time.Second)
+	enough := time.Now().Add(5 * time.Second)
+	if e.mayTakeLong() {
+		enough = time.Now().Add(20 * time.Second)
+	}
 	for range clients {
 		b := e.client(t)
 		wg.Go(func() {

@@ -17,7 +17,8 @@ func (s Service) faults(l backend.Limits) (tests []test) {
 			test{"a waiter honours a lease that vanished", vanishedLease, nil},
 			test{"fencing tokens grow after a wipe", fenceAfterWipe, nil})
 	}
-	if s.Wipe != nil && !l.Unordered && !l.NoDeadline {
+	hasLeasesInLine := !l.Unordered && !l.NoDeadline
+	if s.Wipe != nil && hasLeasesInLine && s.mayTakeLong() {
 		tests = append(tests, test{"a waiter honours the longer lease of the waiter ahead", vanishedAfterHandOver, nil})
 	}
 	if s.DialVia != nil {

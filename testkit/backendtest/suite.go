@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/testkit/integration"
 )
 
 // Service is an empty lock service.
@@ -51,6 +52,9 @@ type Service struct {
 	// Bubble runs a test in virtual time, as synctest.Test does. It is nil if the service needs sockets or files.
 	Bubble func(*testing.T, func(*testing.T))
 }
+
+// mayTakeLong reports whether the suite has time for its slowest tests. "make test" only runs them in virtual time.
+func (s Service) mayTakeLong() bool { return integration.All || s.Bubble != nil }
 
 // Run runs the tests of the suite in parallel, each with a fresh service, and with locks in
 // namespace where the test is not about namespaces.

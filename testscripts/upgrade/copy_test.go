@@ -11,7 +11,8 @@ import (
 var nothingNew = regexp.MustCompile(`(?m)histories copied .*: 0(;|$)`)
 
 // TestCopyOfSamples copies what each release has stored to a directory, and from there to the same service. In "make test-all",
-// the latest release reads the result, and otherwise today's dlock does. Servers get the earlier samples only with -all.
+// the latest release reads the result, and otherwise today's dlock does. Files get the earlier samples in "make test-all", and
+// servers only with -all.
 func TestCopyOfSamples(t *testing.T) {
 	t.Parallel()
 	for _, s := range services {
@@ -25,7 +26,7 @@ func TestCopyOfSamples(t *testing.T) {
 				reader = list[len(list)-1].program(t)
 			}
 			for _, r := range list[s.since-1:] {
-				if s.name != "file" && !r.latest && !*all {
+				if withEarlier := *all || (s.name == "file" && integration.All); !r.latest && !withEarlier {
 					continue
 				}
 				t.Run(r.String(), func(t *testing.T) {

@@ -41,7 +41,8 @@ var services = []service{
 	{name: "s3", start: startS3, since: 2},
 }
 
-// TestServices opens the samples of each release. In "make test-all", it also runs today's dlock beside the latest release.
+// TestServices opens the samples of each release on files, and those of the latest on the servers. "make test-all" opens all
+// samples, and also runs today's dlock beside the latest release.
 func TestServices(t *testing.T) {
 	t.Parallel()
 	for _, s := range services {
@@ -52,8 +53,13 @@ func TestServices(t *testing.T) {
 			t.Parallel()
 			server, list := s.start(t), releases(t)
 			for _, r := range list[s.since-1:] {
-				if !s.liveHolders {
-					t.Run("sample-"+r.String(), func(t *testing.T) { testSample(t, s, server, r) })
+				if isWanted := r.latest || s.name == "file" || integration.All; isWanted && !s.liveHolders {
+					t.Run("sample-"+r.String(), func(t *testing.T) {
+						if s.name == "file" { // no server can be starved
+							t.Parallel()
+						}
+						testSample(t, s, server, r)
+					})
 				}
 				if integration.All && (r.latest || *all) {
 					t.Run("beside-"+r.String(), func(t *testing.T) { testBeside(t, s, server.create(t, len(list)+r.number), r) })
