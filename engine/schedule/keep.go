@@ -29,7 +29,7 @@ func (r record) hasHistory() bool { return r.recurs() || len(r.group()) > 0 }
 
 // recurs reports whether the name is known to come back, unlike one that contains a date or an ID.
 func (r record) recurs() bool {
-	if r.Alarms != nil || r.Sequence.N != "" || r.Awaited.Cron != "" {
+	if r.isOfChecks() || r.Sequence.N != "" || r.Awaited.Cron != "" {
 		return true
 	}
 	return slices.ContainsFunc(r.Starts, func(s start) bool { return s.Cron != "" || r.Starts[0].isInLaterPeriod(s) })

@@ -208,3 +208,21 @@ func (s *Server) Wipe() {
 	}
 	s.Restart()
 }
+
+// BackUp restarts the server to copy its files. restore restarts it with those.
+func (s *Server) BackUp() (restore func()) {
+	s.t.Helper()
+	data, saved := filepath.Join(s.dir, "data"), filepath.Join(s.dir, "saved")
+	s.Kill()
+	if err := os.CopyFS(saved, os.DirFS(data)); err != nil {
+		s.t.Fatal(err)
+	}
+	s.Restart()
+	return func() {
+		s.Kill()
+		if err := errors.Join(os.RemoveAll(data), os.Rename(saved, data)); err != nil {
+			s.t.Fatal(err)
+		}
+		s.Restart()
+	}
+}

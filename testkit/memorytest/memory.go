@@ -4,6 +4,7 @@ package memorytest
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -104,6 +105,18 @@ func (s *Server) Wipe() {
 	defer s.mu.Unlock()
 	clear(s.docs)
 	clear(s.overflow)
+}
+
+// Snapshot returns a function that takes the documents back to their present state, as the restore of a backup does.
+func (s *Server) Snapshot() (restore func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	saved := maps.Clone(s.docs)
+	return func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.docs = maps.Clone(saved)
+	}
 }
 
 // Newer replaces the record of a lock by one of a later release.

@@ -22,6 +22,10 @@ type ledger struct {
 	memory memory // as it was last read
 	now    seconds
 
+	// Of the shared memory:
+	mark    schedule.Mark
+	witness *witness
+
 	place     Store
 	text      json.RawMessage // what this check has last read or written
 	conflicts int
@@ -53,6 +57,7 @@ func (l *ledger) load(ctx context.Context) error {
 	l.now = seconds(stored.Now.Unix())
 	l.memory = decode(stored.Text, l.now)
 	l.text = stored.Text
+	l.mark = stored.Mark
 	return nil
 }
 

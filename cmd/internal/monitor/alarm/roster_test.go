@@ -26,7 +26,7 @@ func TestLossOfDataIsToldOnce(t *testing.T) {
 		f.refuses = func() bool { return false }
 		f.pass(3*pause, nil)
 		summary, message := f.summary, f.want(lostData+"now watching 1 job, 1 new alarm")
-		contains(t, message, "\npayroll: failed", "yourself: invoices\n", "again: invoices, a-job-0, ", "hint: ")
+		contains(t, message, "\npayroll: failed", "yourself: invoices\n", "unwatched: invoices, ", "hint: ")
 		var unnamed int
 		_, count, _ := strings.Cut(message[strings.LastIndex(message, "a-job-"):], ", ")
 		if _, err := fmt.Sscanf(count, "%d not named", &unnamed); err != nil || strings.Count(message, "a-job-")+unnamed < 500 {
@@ -74,14 +74,14 @@ func TestEvictedMemoryAloneIsNoLossOfData(t *testing.T) {
 	})
 }
 
-func TestQuietCheckLeavesRosterAlone(t *testing.T) {
+func TestFrequentRunsLeaveRosterAlone(t *testing.T) {
 	simulate(t, func(f *fleet) {
-		f.run("hourly", "0 * * * *", 0)
-		f.pass(time.Hour, nil)
+		f.run("frequent", "*/15 * * * *", 0)
+		f.pass(15*time.Minute, nil)
 		writes := f.roster[0].writes
-		for range 3 {
-			f.run("hourly", "0 * * * *", 0)
-			f.pass(time.Hour, nil)
+		for range 8 {
+			f.run("frequent", "*/15 * * * *", 0)
+			f.pass(15*time.Minute, nil)
 		}
 		if writes == 0 || f.roster[0].writes != writes {
 			t.Errorf("%d writes, and then %d", writes, f.roster[0].writes)
@@ -89,7 +89,6 @@ func TestQuietCheckLeavesRosterAlone(t *testing.T) {
 	})
 }
 
-// That is how the service looks after dlock copy has put the history back.
 func TestAlarmThatHasEndedIsNotLost(t *testing.T) {
 	simulate(t, func(f *fleet) {
 		f.run("invoices", "0 0 1 * *", 3)
@@ -111,7 +110,7 @@ func TestAlarmIsLostAlthoughItsJobHasRunAgain(t *testing.T) {
 		f.jobs.locks, f.shared.text = nil, nil
 		f.run("invoices", "0 0 1 * *", 0)
 		f.round()
-		contains(t, f.want(lostData+"now watching 1 job"), "yourself: invoices\n", "again: healthy\n")
+		contains(t, f.want(lostData+"now watching 1 job"), "yourself: invoices\n", "unwatched: healthy\n")
 	})
 }
 

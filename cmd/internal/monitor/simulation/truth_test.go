@@ -80,6 +80,9 @@ func (s *story) read(message string) {
 	news, _, _ := strings.Cut(message, "\nStill open:")
 	subject, _, _ := strings.Cut(news, " (")
 	s.note("TOLD %s", subject)
+	if strings.Contains(subject, "lost data") {
+		s.fail("nothing was lost")
+	}
 	for line := range strings.Lines(news) {
 		for _, j := range s.jobs() {
 			if text, ok := strings.CutPrefix(strings.TrimSpace(line), j.name+": "); ok {

@@ -156,6 +156,7 @@ func (w *world) check(h *host) {
 	w.must(alarm.Check{
 		Service: "memory://", Host: alarm.Host{Name: h.name}, Suggest: suggest, Hide: func(line string) string { return line },
 		Shared: w.service.AlarmStore("receiver"), Local: []alarm.Store{h.disk.AlarmStore("receiver")},
+		Marks: w.service.AlarmStore("receiver"), Roster: h.disk.AlarmStore("roster"),
 		Look: func(context.Context, error) verdict.Checked { return look.Check(look.Again()) },
 		Deliver: func(_ context.Context, message, _ string) error {
 			w.receive(message)
