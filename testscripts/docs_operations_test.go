@@ -61,16 +61,23 @@ func TestRecipeReplacesFlock(t *testing.T) {
 	}
 }
 
-func TestRecipeHoldsBuildsBackAfterRollback(t *testing.T) {
+// TestRecipeRollsBackBeforeTheQueue starts the rollback while one build is deploying and the next is waiting.
+func TestRecipeRollsBackBeforeTheQueue(t *testing.T) {
 	t.Parallel()
-	const page = "../docs/ci.md"
-	dir := standInsThatRun(t, `echo "${2:-v$CI_PIPELINE_ID}" >>deployed`)
-	build := strings.TrimSpace(blockBelow(t, page, "Deploy only the newest version"))
-	heldBack := "CI_PIPELINE_ID=43; " + build + ` &
-		until dlock inspect --json deploy-production | grep -q "\"pid\": $!,"; do kill -0 $!; sleep 0.1; done
-		echo resumed >>deployed`
-	rollback := meanwhile(t, blockBelow(t, page, "Roll back"), heldBack)
-	paste(t, dir, dir, build+"\n"+rollback+"wait $!")
+	dir := standInsThatRun(t, `echo "${2:-v$CI_PIPELINE_ID}" >>deployed
+		until [ -e finish ]; do sleep 0.1; done`)
+	blocks := blocksBelow(t, "../docs/ci.md", "Roll back")
+	build := strings.TrimSpace(blocks[0])
+	rollback := meanwhile(t, blocks[1], "has_waiter freeze; echo resumed >>deployed")
+	paste(t, dir, dir, `
+		has_waiter() { until dlock inspect --json "$1" | grep -q waiting_seconds; do kill -0 "$last"; sleep 0.1; done; }
+		CI_PIPELINE_ID=42; `+build+` &
+		until [ -e deployed ]; do kill -0 $!; sleep 0.1; done
+		CI_PIPELINE_ID=43; `+build+` &
+		last=$!
+		has_waiter deploy-production
+		(has_waiter freeze; : >finish) &
+		`+rollback+"wait")
 	if got := read(t, filepath.Join(dir, "deployed")); got != "v42\nv41\nresumed\nv43\n" {
 		t.Errorf("deployed %q", got)
 	}
