@@ -57,11 +57,13 @@ func testTranscript(t *testing.T, block codeBlock) {
 	}
 }
 
-// crontabHas defines a function for setup comments, which makes "crontab -l" print the test's settings and these lines.
-const crontabHas = `crontab_has() {
-	printf '%s\n' "HOME=$HOME" "PATH=$PATH" "DLOCK_BACKEND=$DLOCK_BACKEND" "$@" >"$HOME/table"
-	printf '#!/bin/sh\ncat "%s/table"\n' "$HOME" >"$HOME/crontab" && chmod +x "$HOME/crontab"
-}; export -f crontab_has
+// crontabHas writes a command for setup comments, which makes "crontab -l" print the test's settings and these lines.
+const crontabHas = `cat >"$HOME/crontab_has" <<'SCRIPT'
+#!/bin/sh
+printf '%s\n' "HOME=$HOME" "PATH=$PATH" "DLOCK_BACKEND=$DLOCK_BACKEND" "$@" >"$HOME/table"
+printf '#!/bin/sh\ncat "%s/table"\n' "$HOME" >"$HOME/crontab" && chmod +x "$HOME/crontab"
+SCRIPT
+chmod +x "$HOME/crontab_has"
 `
 
 // pause gives a background job time to start when a reader pastes the whole block.
