@@ -17,19 +17,16 @@ type Mark struct {
 	Counts [16]uint32 `json:"counts"`         // further hosts share them
 }
 
-// Tally is the part of a Mark that a host has written. The zero value is that of a new host.
+// Tally is the Mark that a host has last written. The zero value is that of a new host.
 type Tally struct {
-	Told    int64  `json:"told,omitempty"`
-	Counter uint8  `json:"counter"`
-	Count   uint32 `json:"count"`
+	Mark
+	Own uint8 `json:"own"` // the index of its counter
 }
 
 // Lacks reports whether the service has lost the write of a tally, unless a host has told a loss since.
 func (m Mark) Lacks(t Tally) bool {
-	return m.Told < t.Told || (m.Told == t.Told && m.Counts[m.indexOf(t)] < t.Count)
+	return m.Told < t.Told || (m.Told == t.Told && m.merged(t.Mark) != m)
 }
-
-func (m Mark) indexOf(t Tally) int { return int(t.Counter) % len(m.Counts) }
 
 // merged returns the higher one of each number.
 func (m Mark) merged(other Mark) Mark {
@@ -48,25 +45,23 @@ func (m Mark) leastUsed() uint8 {
 
 var errMarkLost = errors.New("the lock service has lost data during the check")
 
-// AdvanceMark stores and returns a tally that is above a host's last one. It fails if the mark has fallen since the check has read
-// it, because that would cover up the loss.
+// AdvanceMark stores and returns a tally that is above a host's last one. That also restores the counts of other hosts as far as this one
+// has seen them, since its roster covers what theirs had then. It fails if the mark has fallen since the check has read it, because
+// that would cover up the loss.
 func AdvanceMark(ctx context.Context, store backend.PeriodStore, name string, read Mark, last Tally, toldLoss bool) (next Tally, err error) {
 	err = recordRef{store, name}.update(ctx, minorBudget, func(rec *record, now time.Time) (bool, error) {
-		mark := &rec.Mark
-		if mark.merged(read) != *mark {
+		if rec.Mark.merged(read) != rec.Mark {
 			return false, errMarkLost
 		}
-		next = last
-		if last.Count == 0 {
-			next.Counter = mark.leastUsed()
+		next = Tally{rec.Mark.merged(last.Mark), last.Own % uint8(len(read.Counts))}
+		if last == (Tally{}) {
+			next.Own = next.leastUsed()
 		}
-		next.Told = max(last.Told, mark.Told)
 		if toldLoss { // the time also puts it above a loss that another host has told, if this one has erased that
 			next.Told = max(next.Told+1, int64(millisOf(now)))
 		}
-		next.Count = max(last.Count, mark.Counts[mark.indexOf(next)]) + 1
-		mark.Told = next.Told
-		mark.Counts[mark.indexOf(next)] = next.Count
+		next.Counts[next.Own]++
+		rec.Mark = next.Mark
 		return true, nil
 	})
 	return next, err

@@ -142,3 +142,18 @@ func TestJobThatWasForgottenAndHasStartedAgainIsNoLoss(t *testing.T) {
 		f.want("now watching 2 jobs")
 	})
 }
+
+func TestHostThatHasSleptClaimsNoLossOfAForgottenJob(t *testing.T) {
+	simulate(t, func(f *fleet) {
+		f.run("retired", "0 0 1 * *", 0)
+		f.pass(pause, nil)
+		f.dead[0] = true
+		f.jobs.locks = f.jobs.locks[:1]
+		f.pass(pause, nil)
+		f.shared.text = nil
+		f.pass(pause, nil)
+		f.dead[0] = false
+		f.pass(pause, nil)
+		f.want("now watching 1 job")
+	})
+}

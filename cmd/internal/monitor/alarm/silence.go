@@ -26,7 +26,7 @@ func (s observation) withSilences(n *news, old memory) (observation, memory) {
 	for i, e := range old.Open {
 		switch isCovered := s.isCovered(e, withheld[e.topic] != 0); {
 		case isCovered && !e.isSilenced():
-			n.silenced = append(n.silenced, verdict.Finding{Lock: e.Lock, Text: s.Locks[e.Lock].Silence})
+			n.addSilenced(e.name(), s.Locks[e.name()].Silence)
 			fallthrough
 		case isCovered:
 			old.Open[i] = e.withholding(withheld[e.topic])
@@ -42,6 +42,13 @@ func (s observation) withSilences(n *news, old memory) (observation, memory) {
 		}
 	}
 	return s, old
+}
+
+// addSilenced names a lock once, even if its runs and its log each have an alarm.
+func (n *news) addSilenced(lock, silence string) {
+	if !slices.ContainsFunc(n.silenced, func(f verdict.Finding) bool { return f.Lock == lock }) {
+		n.silenced = append(n.silenced, verdict.Finding{Lock: lock, Text: silence})
+	}
 }
 
 // withheldKinds returns what the check would have told about each topic if its lock weren't silenced.
@@ -65,7 +72,7 @@ func (s observation) withheldKinds(old memory) map[topic]verdict.Kind {
 func (s observation) isCovered(e entry, hasSilencedFinding bool) bool {
 	isAboutRuns := e.sort() == badRuns || hasSilencedFinding || e.isSilenced()
 	hasOtherFinding := slices.ContainsFunc(s.Findings, func(f verdict.Finding) bool { return topicOf(f) == e.topic })
-	return s.Locks[e.Lock].Silence != "" && isAboutRuns && !hasOtherFinding
+	return s.Locks[e.name()].Silence != "" && isAboutRuns && !hasOtherFinding
 }
 
 func (e entry) withholding(kinds verdict.Kind) entry {
@@ -107,7 +114,7 @@ func (e endedAlarm) describeWithheld() string {
 		return " (it missed a run while it was silenced)"
 	case e.Withheld&verdict.TooLong != 0:
 		return " (a run took too long while it was silenced)"
-	case e.Withheld&verdict.Problem != 0:
+	case e.Withheld&verdict.LostLog != 0:
 		return " (a run couldn't write its log while it was silenced)"
 	}
 	return ""
@@ -117,7 +124,7 @@ func (e endedAlarm) describeWithheld() string {
 func (c Check) silenceHint(open []fault) string {
 	for _, f := range open {
 		if f.findings[0].CanBeSilenced() {
-			return "if you'll fix " + secret.HideInName(f.Lock) + " later, silence it until then: " + c.Suggest("silence --for 3d", f.Lock)
+			return "if you'll fix " + secret.HideInName(f.name()) + " later, silence it until then: " + c.Suggest("silence --for 3d", f.name())
 		}
 	}
 	return ""
