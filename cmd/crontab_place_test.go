@@ -21,7 +21,11 @@ func TestPauseOnTheWrongLocksIsRefused(t *testing.T) {
 		"AT2 ME DAILY j job\n" + server:                                           false,
 		"AT2 ME DAILY j job\n" + server + "AT2 ME DAILY j job":                    false,
 		server + "AT2 ME DAILY k job":                                             false,
-		server + "AT2 somebody-else DAILY j job":                                  false,
+		server + "AT2 somebody-else DAILY j job":                                  true,
+		"AT2 somebody-else DAILY j job":                                           true,
+		"AT2 somebody-else DAILY j job\nAT2 ME DAILY j job":                       false,
+		server + "AT2 ME DAILY j$(hostname) job":                                  true,
+		server + "AT2 ME DAILY \"$(hostname)\" job":                               false,
 		"DLOCK_NAMESPACE=shop\nAT2 ME DAILY j job":                                true,
 		"DLOCK_BACKEND=file:///locks\nAT2 ME DAILY j job":                         false,
 		"AT2 ME DAILY --backend file:///locks/ j job":                             false,
@@ -40,7 +44,7 @@ func TestPauseOnTheWrongLocksIsRefused(t *testing.T) {
 	}
 }
 
-func TestPauseOnAServerOnlyNeedsTheNamespace(t *testing.T) {
+func TestPauseOnAServerNeedsItsKindAndNamespace(t *testing.T) {
 	h := newCronHost(t)
 	for crontab, refused := range map[string]bool{
 		"AT2 ME DAILY --namespace staging j job":                                                   true,
@@ -50,11 +54,15 @@ func TestPauseOnAServerOnlyNeedsTheNamespace(t *testing.T) {
 		"AT2 ME DAILY --namespace staging j job\nAT2 ME bash -c \"DAILY j job\"":                   false,
 		"AT2 ME DAILY --namespace staging j job\nAT2 ME . ./profile; DAILY --namespace shop j job": true,
 		"AT2 ME DAILY --namespace dlock j job":                                                     false,
+		"AT2 ME DAILY --backend postgres://h/locks j job":                                          true,
+		"AT2 ME DAILY --backend file:///locks j job":                                               true,
+		"AT2 ME DAILY --backend-file url j job":                                                    false,
+		"AT2 ME DAILY j job":                                                                       false,
 		"AT2 ME DAILY --backend redis://tunnel:1234 j job":                                         false,
 	} {
 		h.write("crontab", strings.ReplaceAll(crontab, " ME ", " "+cronUser()+" ")+"\n")
 		a := app{crontabs: lint.Host{Etc: h.dir}, settings: settings{machineFile: h.dir + "/machine"}}
-		if err := a.refuseWrongPlace("pause", shellPlace{limits: backend.Limits{Address: "redis://h:6379"}}, time.Hour, "j"); (err != nil) != refused {
+		if err := a.refuseWrongPlace("pause", shellPlace{Target: target.Target{URL: "redis://h"}, limits: backend.Limits{Address: "redis://h:6379"}}, time.Hour, "j"); (err != nil) != refused {
 			t.Errorf("%s: %v", crontab, err)
 		}
 	}
@@ -62,7 +70,7 @@ func TestPauseOnAServerOnlyNeedsTheNamespace(t *testing.T) {
 
 func TestNamespaceDoesNotNameTheService(t *testing.T) {
 	h := newCronHost(t)
-	shell := shellPlace{target.Target{Namespace: "shop", NamespaceSet: true}, backend.Limits{Implicit: true, Address: "file:///locks"}}
+	shell := shellPlace{Target: target.Target{Namespace: "shop", NamespaceSet: true}, limits: backend.Limits{Implicit: true, Address: "file:///locks"}}
 	for crontab, refused := range map[string]bool{
 		"AT2 ME DAILY --backend redis://h --namespace shop j job":    true,
 		"AT2 ME DAILY --backend redis://h --namespace staging j job": false,

@@ -84,7 +84,7 @@ func (a *app) withJobs(j jobNames, act func(*engine.Service, []backend.Status) e
 		return err
 	}
 	defer service.Close()
-	if err := a.refuseWrongPlace(j.subcommand, shellPlace{t, service.Limits()}, placeCheckLimit, j.names...); err != nil {
+	if err := a.refuseWrongPlace(j.subcommand, shellPlace{Target: t, limits: service.Limits()}, placeCheckLimit, j.names...); err != nil {
 		return err
 	}
 	list, err := service.Inspect(batch.With(context.Background()), j.names...)

@@ -111,7 +111,7 @@ func (r *rerun) findStart(linter lint.Linter) (none lint.Start, _ error) {
 	all := linter.Starts(r.crontabs, tables...)
 	found := all.Of(r.name)
 	active := found.Where(func(s lint.Start) bool { return s.Ignored == "" })
-	periodic := active.Where(func(s lint.Start) bool { return s.Periodic })
+	periodic := active.Where(func(s lint.Start) bool { return s.MayBePeriodic() })
 	own := periodic.Where(func(s lint.Start) bool { return s.User == me })
 	switch {
 	case len(own) > 1 && own[0].Position != own[1].Position:

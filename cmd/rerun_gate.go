@@ -12,7 +12,6 @@ import (
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/cmd/internal/job/cronline"
 	"github.com/dlock/dlock/cmd/internal/mistakes"
-	"github.com/dlock/dlock/cmd/internal/monitor/alarm"
 	"github.com/dlock/dlock/cmd/internal/monitor/verdict"
 	"github.com/dlock/dlock/cmd/internal/show/status"
 	"github.com/dlock/dlock/engine"
@@ -103,6 +102,10 @@ func (g *rerunGate) refusal(j verdict.Judgment) error {
 	case verdict.Needless:
 		g.ui.Print("", g.name, "nothing to repeat; "+j.Why)
 		return &exitError{}
+	case verdict.Repeat, verdict.Doubtful:
+		if g.call.OncePer != "" {
+			g.ui.Print("", g.name, "this counts as the run of the current period (--once-per "+g.call.OncePer+"), so after a success, later starts in it are skipped")
+		}
 	case verdict.Unknown:
 		return g.fail(exitUsage, "if you're sure that it's due, "+byHandHint,
 			"%s knows no start of this job, so dlock can't tell whether a run is missing", status.DescribeService(g.service.Limits()))
@@ -112,14 +115,6 @@ func (g *rerunGate) refusal(j verdict.Judgment) error {
 		return g.fail(exitBusy, withoutCrontab(g.settings.resumeHint(j.Lock)), "not started, because %s is %s", subject, j.Why)
 	}
 	return nil
-}
-
-// withoutCrontab rewords a hint for a shell that lacks the crontab's variables.
-func withoutCrontab(hint string) string {
-	if before, after, found := strings.Cut(hint, alarm.HiddenURL); found {
-		return before + "URL" + after + ", with the URL from the crontab"
-	}
-	return hint
 }
 
 // report only claims a success that both the record and the line's exit code show. The first doesn't cover the rest of a pipe, and

@@ -2,6 +2,7 @@ package schedule
 
 import (
 	"context"
+	"crypto/rand"
 	"slices"
 	"time"
 
@@ -27,6 +28,21 @@ func (j *Job) pauseBehind(ctx context.Context, name string, holders []backend.Ho
 		return p, nil
 	}
 	return nil, nil
+}
+
+// WaitsFor notes that a start has begun to wait for these holders of the named lock. If they are a pause, that excuses its period, since
+// the wait may outlast it. Otherwise it sends no request. After an error, the period may count as missed.
+func (j *Job) WaitsFor(ctx context.Context, name string, holders []backend.Holder) {
+	if !hasPause(holders) {
+		return
+	}
+	id := rand.Text()[:4]
+	_ = j.update(ctx, minorBudget, func(rec *record, r request) error {
+		if pause, err := j.pauseBehind(ctx, name, holders, *rec, r.Started); pause == nil {
+			return err
+		}
+		return rec.skipPaused(r, id, "")
+	})
 }
 
 // skipPaused stores a start that has met a pause, on its own lock or on another one.

@@ -16,15 +16,15 @@ type Start struct {
 	Position string // FILE:LINE
 	User     string
 	Ignored  string // why cron doesn't read its file, or ""
-	Periodic bool
+	Run      Run    // it only has Flags if lint can follow the whole call
 	Command  string // as cron passes it to the shell
 	Input    string // what follows a %
 
 	variables   map[string]string
-	script      *syntax.File
+	script      *syntax.File // nil if lint can't find the call
 	call        call
-	writtenName string
 	hasOtherRun bool // the line calls dlock run more than once
+	isDash      bool // its shell
 	hasReturn   bool // it has a Windows line ending
 }
 
@@ -45,10 +45,25 @@ func (l Linter) Starts(h Host, tables ...Table) (all Starts) {
 
 // Of returns the calls that run the job with this name. If there are none, it returns those whose name may expand to it.
 func (all Starts) Of(name string) Starts {
-	if sure := all.Where(func(s Start) bool { return s.writtenName == name }); len(sure) > 0 {
+	if sure := all.Where(func(s Start) bool { return s.Run.WrittenName == name }); len(sure) > 0 {
 		return sure
 	}
-	return all.Where(func(s Start) bool { return mayExpandTo(s.writtenName, name) })
+	return all.Where(func(s Start) bool {
+		return mayExpandTo(s.Run.WrittenName, name) || (s.script == nil && slices.Contains(strings.Fields(s.Command), name))
+	})
+}
+
+// MayBePeriodic reports whether the call has a schedule, or only the shell can tell.
+func (s Start) MayBePeriodic() bool { return s.Run.Periodic || s.Run.Flags == nil }
+
+// Variables returns those that the call gets from its crontab and its line.
+func (s Start) Variables() Variables { return s.call.variables }
+
+// HasNameLike reports whether the call's name has unknown parts, such as $(hostname), and known ones that fit this name.
+func (s Start) HasNameLike(name string) bool {
+	written := s.Run.WrittenName
+	hasKnownPart := strings.NewReplacer(unknownWords, "", unknownText, "").Replace(written) != ""
+	return !Known(written) && hasKnownPart && mayExpandTo(written, name)
 }
 
 // Where returns the starts that match.
@@ -59,8 +74,8 @@ func (all Starts) Where(matches func(Start) bool) Starts {
 // Names returns the names that are known, and safe to print.
 func (all Starts) Names() (names []string) {
 	for _, s := range all {
-		if plainName().MatchString(s.writtenName) {
-			names = append(names, s.writtenName)
+		if plainName().MatchString(s.Run.WrittenName) {
+			names = append(names, s.Run.WrittenName)
 		}
 	}
 	return names
@@ -71,21 +86,29 @@ func (l Linter) startsOf(t Table, ln line, isDebian bool) (starts []Start) {
 		return nil
 	}
 	user, written := t.cutUser(ln.rest)
-	s := Start{Position: t.jobAt(ln).at.Position(), User: user, Ignored: cmp.Or(t.unread.Text, t.unsafe.Text)}
+	ln.variables = maps.Clone(ln.variables) // a call looks them up later
+	s := Start{variables: ln.variables, Position: t.jobAt(ln).at.Position(), User: user, Ignored: cmp.Or(t.unread.Text, t.unsafe.Text)}
 	s.Command, s.Input, _ = ln.asCronPasses(written, isDebian)
 	s.hasReturn = strings.HasSuffix(ln.raw, "\r")
-	if s.script, _ = l.parse(cmp.Or(ln.variables["SHELL"], "/bin/sh"), withValidBytes(s.Command)); s.script == nil {
-		return nil
+	shell := cmp.Or(ln.variables["SHELL"], "/bin/sh")
+	s.isDash = l.isDash(shell)
+	var calls []call
+	if s.script, _ = l.parse(shell, withValidBytes(s.Command)); s.script != nil {
+		calls = callsOf(s.script, ln.lookup, ln.setting, position{})
 	}
-	for _, c := range callsOf(s.script, ln.lookup, ln.setting, position{}) {
+	for _, c := range calls {
 		if c.program() != "dlock" {
 			continue
 		}
 		if run, isRun := l.ParseRun(c.args[1:], c.variables); isRun {
-			s.call, s.variables = c, maps.Clone(ln.variables)
-			s.Periodic, s.writtenName = run.Periodic || run.Flags == nil, run.WrittenName // without flags, the gate finds out
+			s.call = c
+			s.Run = run
 			starts = append(starts, s)
 		}
+	}
+	if len(starts) == 0 && ln.mentionsDlock(s.Command) && runWord().MatchString(s.Command) && !onlyPrint(calls) {
+		s.script = nil
+		return []Start{s}
 	}
 	for i := range starts {
 		starts[i].hasOtherRun = len(starts) > 1

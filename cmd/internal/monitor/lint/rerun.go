@@ -17,6 +17,8 @@ var (
 	ErrGoesOn = errors.New("goes on after dlock run")
 
 	errNested     = errors.New("calls dlock inside quotes, brackets, an if or a loop")
+	errHidden     = errors.New("starts dlock through another program, or isn't valid shell code")
+	errBackground = errors.New("has &>, which makes its shell start the job in the background (write >FILE 2>&1)")
 	errOtherRun   = errors.New("starts more than one job")
 	errOtherUser  = errors.New("starts dlock as another user")
 	errOtherShell = errors.New("has a SHELL whose syntax dlock doesn't know")
@@ -25,6 +27,9 @@ var (
 
 // Line prepares a start for a rerun, which has --retry-failed. probe is cronline.ProbeProgram.
 func (s Start) Line(probe string) (cronline.Line, error) {
+	if s.script == nil {
+		return cronline.Line{}, errHidden
+	}
 	_, isKnownShell := dialectOf(cmp.Or(s.variables["SHELL"], "sh"))
 	pipeline := lastPipeline(s.script)
 	call, program := s.findIn(pipeline)
@@ -39,6 +44,8 @@ func (s Start) Line(probe string) (cronline.Line, error) {
 		return cronline.Line{}, ErrGoesOn
 	case call == nil, pipeline.Negated:
 		return cronline.Line{}, errNested
+	case s.isDash && redirectsAll(pipeline):
+		return cronline.Line{}, errBackground
 	case slices.ContainsFunc(call.Args[:program], s.changesUser):
 		return cronline.Line{}, errOtherUser
 	}
@@ -53,6 +60,16 @@ func (s Start) Line(probe string) (cronline.Line, error) {
 		Pipeline: s.between(pipeline.Pos(), afterProgram) + " --retry-failed=true" + s.between(afterProgram, end),
 		Input:    s.Input,
 	}, nil
+}
+
+func redirectsAll(pipeline *syntax.Stmt) (found bool) {
+	syntax.Walk(pipeline, func(node syntax.Node) bool {
+		if r, ok := node.(*syntax.Redirect); ok && (r.Op == syntax.RdrAll || r.Op == syntax.AppAll) {
+			found = true
+		}
+		return !found
+	})
+	return found
 }
 
 func (s Start) between(from, to syntax.Pos) string { return s.Command[from.Offset():to.Offset()] }
@@ -118,7 +135,7 @@ func (s Start) probeOf(call *syntax.CallExpr, program int, probe string) string 
 		switch {
 		case i == program:
 			words = append(words, probe)
-		case i > program && among("-- -c", w.Lit()) && s.expandsTo(call.Args[i-1], s.writtenName):
+		case i > program && among("-- -c", w.Lit()) && s.expandsTo(call.Args[i-1], s.Run.WrittenName):
 			return strings.Join(words, " ") + " -- true"
 		default:
 			words = append(words, s.between(w.Pos(), w.End()))

@@ -7,7 +7,7 @@ import (
 
 // findJob returns the starts of "job" in a personal crontab. Its parser takes the first argument after "run" as the name.
 func findJob(t *testing.T, crontab string) []Start {
-	l := Linter{ParseRun: func(args []string, _ Variables) (Run, bool) {
+	l := Linter{ShIsDash: true, ParseRun: func(args []string, _ Variables) (Run, bool) {
 		if len(args) < 2 || args[0] != "run" {
 			return Run{}, false
 		}
@@ -47,6 +47,8 @@ func TestLinesThatCannotBeRepeated(t *testing.T) {
 		"@daily if a; then dlock run job -- a; fi":          errNested,
 		"@daily sh -c 'dlock run job -- a'":                 errNested,
 		"@daily a $(dlock run job -- a)":                    errNested,
+		"@daily dlock run job -- a &>/dev/null":             errBackground,
+		"@daily su app -c 'dlock run job -- a'":             errHidden,
 		"@daily ! dlock run job -- a":                       errNested,
 		"@daily dlock run other -- a; dlock run job -- a":   errOtherRun,
 		"@daily nice /usr/bin/sudo -u b dlock run job -- a": errOtherUser,

@@ -49,10 +49,14 @@ type syntaxError struct {
 	certain       bool
 }
 
+func (l Linter) isDash(shell string) bool {
+	return path.Base(shell) == "dash" || (path.Base(shell) == "sh" && l.ShIsDash)
+}
+
 // parse reads a command as a shell does. If the command only needs bash, there is both a script and an error.
 func (l Linter) parse(shell, command string) (*syntax.File, *syntaxError) {
 	dialect, known := dialectOf(shell)
-	isDash := path.Base(shell) == "dash" || (path.Base(shell) == "sh" && l.ShIsDash)
+	isDash := l.isDash(shell)
 	script, err := parseAs(dialect, command)
 	if err != nil { // /bin/sh is bash on many systems, and even dash accepts more than POSIX
 		script, err = parseAs(syntax.LangBash, command)

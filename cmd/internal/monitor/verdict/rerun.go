@@ -66,14 +66,20 @@ func (r Rerun) obstacle(locks []backend.Status, now time.Time) (Judgment, bool) 
 		if pause := schedule.PauseOf(s); pause != nil {
 			return Judgment{Paused, status.PauseNotice(pause).Describe(now), s.Name}, true
 		}
-		excludes := func(h backend.Holder) bool {
-			return h.Mode.Kind != backend.Shared || !slices.Contains(r.Shared, s.Name)
-		}
-		if slices.ContainsFunc(s.Holders, excludes) && (i == 0 || !r.Waits) {
+		if r.isKeptFrom(s) && (i == 0 || !r.Waits) {
 			return Judgment{Busy, status.DescribeHolders(s.Holders, 0), s.Name}, true
 		}
 	}
 	return Judgment{}, false
+}
+
+// isKeptFrom counts a waiting writer too, such as a pause, since no reader passes it.
+func (r Rerun) isKeptFrom(s backend.Status) bool {
+	if len(s.Holders) == 0 || !slices.Contains(r.Shared, s.Name) {
+		return len(s.Holders) > 0
+	}
+	return slices.ContainsFunc(s.Holders, func(h backend.Holder) bool { return h.Mode.Kind != backend.Shared }) ||
+		slices.ContainsFunc(s.Waiters, func(w backend.Waiter) bool { return w.Mode.Kind != backend.Shared })
 }
 
 func (r Rerun) hasScheduleOf(job schedule.Health) bool {
