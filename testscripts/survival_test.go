@@ -22,7 +22,7 @@ import (
 	"github.com/dlock/dlock/testkit/tairtest"
 )
 
-var measureSurvival = flag.Bool("survival", false, "TestOutageAndCrash measures the table of docs/measurements.md, which needs a quiet machine")
+var measureSurvival = flag.Bool("survival", false, "TestOutageAndCrash measures the table of docs/development/performance.md, which needs a quiet machine")
 
 // The defaults of dlock run.
 const (

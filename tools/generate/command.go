@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -32,6 +33,15 @@ func details(c *cobra.Command) string {
 	if _, rest := splitDescription(c); rest != "" {
 		parts = append(parts, "## Description\n", helpAsMarkdown(c.Root(), rest))
 	}
+	if flags := flagDetails(c); flags != "" {
+		parts = append(parts, flags)
+	}
+	return strings.Join(parts, "\n")
+}
+
+// flagDetails is details without the description, for a page that links to the guides that say the same.
+func flagDetails(c *cobra.Command) string {
+	var parts []string
 	if c.HasAvailableLocalFlags() {
 		parts = append(parts, "## Flags\n", ownFlags(c))
 		if c.DisableFlagParsing { // dlock flock parses its own flags, and has no global ones
@@ -88,29 +98,42 @@ func unindent(text string) string { return indented.ReplaceAllString(text, "") }
 
 func textBlock(text string) string { return "```text\n" + text + "\n```" }
 
-// ownFlags describes a command's flags. For acquire, it only names those whose description is the same as for run.
+// stopFlags do for the process of acquire --pid what they do for the command of run.
+var stopFlags = []string{"grace", "kill-mode", "max-run", "stop-signal"}
+
+// ownFlags describes a command's flags. For acquire, it only names those that work as they do for run.
 func ownFlags(c *cobra.Command) string {
 	if c.Name() != "acquire" {
 		return flagTable(c.LocalFlags())
 	}
 	own, run := pflag.NewFlagSet("", pflag.ContinueOnError), commandOrRoot("run").LocalFlags()
-	var same []string
+	var same, withPID []string
 	c.LocalFlags().VisitAll(func(f *pflag.Flag) {
 		if other := run.Lookup(f.Name); other != nil && !f.Hidden && flagRow(other) == flagRow(f) {
 			same = append(same, "`--"+f.Name+"`")
+		} else if slices.Contains(stopFlags, f.Name) {
+			withPID = append(withPID, "`--"+f.Name+"`")
 		} else {
 			own.AddFlag(f)
 		}
 	})
-	return flagTable(own) + "\nThese flags work as in [`dlock run`](run.md#flags): " + strings.Join(same, ", ") + ".\n"
+	return flagTable(own) + "\nThese flags work as in [`dlock run`](run.md#flags): " + strings.Join(same, ", ") + ".\n" +
+		"With `--pid`, so do these, which apply to that process: " + strings.Join(withPID, ", ") + ".\n"
 }
+
+// maxUntitledFlags is the longest table that is easier to read without the titles of its groups.
+const maxUntitledFlags = 10
 
 // flagTable lists flags in the groups and the order of the help.
 func flagTable(flags *pflag.FlagSet) string {
+	groups, count := cmd.FlagGroups(flags.Lookup), 0
+	for _, group := range groups {
+		count += len(group.Flags)
+	}
 	var table strings.Builder
 	table.WriteString("| flag | meaning |\n| --- | --- |\n")
-	for _, group := range cmd.FlagGroups(flags.Lookup) {
-		if group.Title != cmd.MainFlagGroup {
+	for _, group := range groups {
+		if group.Title != cmd.MainFlagGroup && count > maxUntitledFlags {
 			fmt.Fprintf(&table, "| **%s** | |\n", group.Title)
 		}
 		for _, f := range group.Flags {

@@ -27,7 +27,7 @@ var templates embed.FS
 // referencePages renders each template, and returns the pages by their paths in the tree.
 func referencePages() (map[string][]byte, error) {
 	all, err := template.New("").Funcs(template.FuncMap{
-		"synopsis": synopsis, "details": details, "flags": flagTable,
+		"synopsis": synopsis, "details": details, "flagDetails": flagDetails, "flags": flagTable,
 		"mib": func(size int) string { return fmt.Sprint(size>>20, " MiB") },
 	}).ParseFS(templates, "reference/*.tmpl")
 	if err != nil {

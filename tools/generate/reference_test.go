@@ -161,3 +161,11 @@ func readText(t *testing.T, path string) string {
 	}
 	return string(text)
 }
+
+func TestOnlyLongFlagTablesHaveTitles(t *testing.T) {
+	for name, want := range map[string]bool{"run": true, "pause": false} {
+		if got := strings.Contains(flagTable(commandOrRoot(name).LocalFlags()), "| **"); got != want {
+			t.Errorf("%s: got titles %v, want %v", name, got, want)
+		}
+	}
+}
