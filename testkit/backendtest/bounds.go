@@ -18,7 +18,7 @@ func shorterTTLAddsNothing(t *testing.T, e *env) {
 	end := time.Now().Add(time.Hour)
 	renew := func(name string, held backend.Hold, ttl, least, most time.Duration) {
 		t.Helper()
-		lease, err := e.attach(t, name, held, ttl).Renew(t.Context())
+		lease, err := renewPatiently(t, e.attach(t, name, held, ttl))
 		if err != nil || lease.TTL < least || lease.TTL > most {
 			t.Errorf("renewal of %q for %v: %v, %v; want %v to %v", name, ttl, lease.TTL, err, least, most)
 		}
@@ -55,7 +55,7 @@ func expiredTokenIsRefused(t *testing.T, e *env) {
 		want = nil
 	}
 	mustNotAttach(t, e, "attach", holds["attach"].Grant().Token, want)
-	_, err := holds["renew"].Renew(t.Context())
+	_, err := renewPatiently(t, holds["renew"])
 	mustBe(t, "renew after the end of the lease", err, want)
 	releaseMustBe(t, "release after the end of the lease", holds["release"], want)
 	_, err = b.Revoke(t.Context(), "revoke", holds["revoke"].Grant().Token, false)
@@ -83,7 +83,7 @@ func damagedPeriodIsForgotten(t *testing.T, e *env) {
 	mustSwapPeriod(t, s, mustLoadPeriod(t, s, "j", ""), "garbage", true)
 	mustEnd(t, h, &backend.Result{})
 	mustLoadPeriod(t, s, "j", "garbage")
-	if err := b.(backend.Forgetter).Forget(t.Context(), "j"); err != nil {
+	if err := forgetPatiently(t, b.(backend.Forgetter), "j"); err != nil {
 		t.Fatalf("forget: %v", err)
 	}
 	mustLoadPeriod(t, s, "j", "")

@@ -35,7 +35,7 @@ func detachedIsRenewed(t *testing.T, e *env) {
 		if h.Grant().Fence != first.Grant().Fence || h.Grant().Token != first.Grant().Token {
 			t.Errorf("attached to %+v, want %+v", h.Grant(), first.Grant())
 		}
-		lease, err := h.Renew(t.Context())
+		lease, err := renewPatiently(t, h)
 		if err != nil || !lease.Ends() || lease.TTL < tt.ttl {
 			t.Errorf("renewal for %v: %v, %v", tt.ttl, lease.TTL, err)
 		}
@@ -49,7 +49,7 @@ func detachedIsRenewed(t *testing.T, e *env) {
 
 func (e *env) attach(t *testing.T, name string, held backend.Hold, ttl time.Duration) backend.Hold {
 	t.Helper()
-	h, err := e.client(t).Attach(t.Context(), name, held.Grant().Token, ttl)
+	h, err := attachPatiently(t, e.client(t), name, held.Grant().Token, ttl)
 	if err != nil {
 		t.Fatalf("attach: %v", err)
 	}
@@ -58,7 +58,7 @@ func (e *env) attach(t *testing.T, name string, held backend.Hold, ttl time.Dura
 
 func mustNotAttach(t *testing.T, e *env, name, token string, want error) {
 	t.Helper()
-	_, err := e.client(t).Attach(t.Context(), name, token, 0)
+	_, err := attachPatiently(t, e.client(t), name, token, 0)
 	mustBe(t, fmt.Sprintf("attach with token %q", token), err, want)
 }
 
@@ -98,7 +98,7 @@ func attachRefuses(t *testing.T, e *env) {
 		mustNotAttach(t, e, "j", odd, backend.ErrLost)
 	}
 	mustNotAttach(t, e, "never locked", token, backend.ErrLost)
-	if _, err := h.Renew(t.Context()); err != nil {
+	if _, err := renewPatiently(t, h); err != nil {
 		t.Errorf("renew: %v", err)
 	}
 	MustRelease(t, h)

@@ -268,15 +268,6 @@ func InspectOne(t testing.TB, b backend.Backend, name string) backend.Status {
 	return list[0]
 }
 
-// inspectPatiently outlasts an outage of Patience, like the requests of Request.
-func inspectPatiently(ctx context.Context, b backend.Backend, names ...string) (list []backend.Status, err error) {
-	Poll(Patience, func() bool {
-		list, err = b.Inspect(ctx, names...)
-		return ctx.Err() != nil || !backend.Retryable(err)
-	})
-	return list, err
-}
-
 // Secret stands in every password that URLs makes.
 const Secret = "hunter2"
 

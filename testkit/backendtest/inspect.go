@@ -151,18 +151,18 @@ func forgetUnused(t *testing.T, e *env) {
 	}
 	mustForget := func(name string) {
 		t.Helper()
-		if err := f.Forget(t.Context(), name); err != nil {
+		if err := forgetPatiently(t, f, name); err != nil {
 			t.Fatalf("forget: %v", err)
 		}
 	}
 	mustForget("j") // which never was
 	h := e.acquire(t, Request("j", Exclusive))
-	mustBe(t, "forget a held lock", f.Forget(t.Context(), "j"), backend.ErrInvalid)
-	if _, err := h.Renew(t.Context()); err != nil {
+	mustBe(t, "forget a held lock", forgetPatiently(t, f, "j"), backend.ErrInvalid)
+	if _, err := renewPatiently(t, h); err != nil {
 		t.Errorf("renewal after it: %v", err)
 	}
 	w := e.wait(t, Request("j", Exclusive), 1)
-	mustBe(t, "forget a lock with a waiter", f.Forget(t.Context(), "j"), backend.ErrInvalid)
+	mustBe(t, "forget a lock with a waiter", forgetPatiently(t, f, "j"), backend.ErrInvalid)
 	MustRelease(t, h)
 	MustRelease(t, w.Hold(t))
 	mustForget("j")

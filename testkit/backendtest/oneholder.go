@@ -117,7 +117,7 @@ func keepRenewing(t *testing.T, h backend.Hold) (stop func()) {
 // wipeUnder checks that w gets the lock only after the deadline of h, which belongs to the client holder.
 func wipeUnder(t *testing.T, e *env, holder backend.Backend, h backend.Hold, w *Waiter) {
 	t.Helper()
-	lease, err := h.Renew(t.Context())
+	lease, err := renewPatiently(t, h)
 	if err != nil {
 		t.Fatalf("renew: %v", err)
 	}

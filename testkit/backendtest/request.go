@@ -87,7 +87,7 @@ func repeatedRequest(t *testing.T, e *env) {
 			if n := len(InspectOne(t, e.client(t), req.Name).Holders); n != 1 {
 				t.Errorf("%d holders, want 1", n)
 			}
-			if _, err := first.Renew(t.Context()); err != nil {
+			if _, err := renewPatiently(t, first); err != nil {
 				t.Errorf("renew: %v", err)
 			}
 			MustRelease(t, first)
@@ -113,7 +113,7 @@ func secondRelease(t *testing.T, e *env) {
 // mustBeGone checks that the hold can do nothing any more.
 func mustBeGone(t *testing.T, h backend.Hold) {
 	t.Helper()
-	_, err := h.Renew(t.Context())
+	_, err := renewPatiently(t, h)
 	mustBe(t, "renewal after the release", err, backend.ErrLost)
 	releaseMustBe(t, "release after the release", h, backend.ErrLost)
 }
@@ -157,7 +157,7 @@ func leases(t *testing.T, e *env) {
 			h := e.acquire(t, req)
 			e.checkLease(t, req, h.Grant().Lease, before)
 			before = boottime.Now()
-			renewed, err := h.Renew(t.Context())
+			renewed, err := renewPatiently(t, h)
 			if err != nil {
 				t.Fatal(err)
 			}

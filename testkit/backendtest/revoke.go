@@ -24,7 +24,7 @@ func revokeRun(t *testing.T, e *env) {
 	if lost != nil {
 		mustBe(t, "notice", Receive(t, lost, "notice of the revocation"), backend.ErrRevoked)
 	}
-	_, err := h.Renew(t.Context())
+	_, err := renewPatiently(t, h)
 	mustBe(t, "renewal of a revoked hold", err, backend.ErrRevoked)
 	e.busy(t, Request("j", Exclusive)) // until its run has released
 	if err := h.Release(t.Context(), nil); err != nil {
@@ -37,7 +37,7 @@ func revokeRunNow(t *testing.T, e *env) {
 	h := e.acquire(t, Request("j", Exclusive))
 	_, err := e.client(t).Revoke(t.Context(), "j", h.Grant().Token, true)
 	if errors.Is(err, backend.ErrUnsupported) {
-		if _, err := h.Renew(t.Context()); err != nil {
+		if _, err := renewPatiently(t, h); err != nil {
 			t.Errorf("a refused revocation changed something: %v", err)
 		}
 		e.busy(t, Request("j", Exclusive))
@@ -67,11 +67,11 @@ func forgetAfterRevokeNow(t *testing.T, e *env) {
 			continue
 		}
 		Eventually(t, "the holder notices the loss", func() bool {
-			_, err := h.Renew(t.Context())
+			_, err := renewPatiently(t, h)
 			return errors.Is(err, backend.ErrLost) || errors.Is(err, backend.ErrRevoked)
 		})
 		if f, ok := b.(backend.Forgetter); ok {
-			if err := f.Forget(t.Context(), name); err != nil {
+			if err := forgetPatiently(t, f, name); err != nil {
 				t.Errorf("forget %s: %v", name, err)
 			}
 		}
@@ -98,10 +98,10 @@ func revokeFindsOne(t *testing.T, e *env) {
 	if err := revoke("j", h2.Grant().Token); err != nil {
 		t.Errorf("revoke: %v", err)
 	}
-	if _, err := h1.Renew(t.Context()); err != nil {
+	if _, err := renewPatiently(t, h1); err != nil {
 		t.Errorf("the other holder was hit: %v", err)
 	}
-	_, err := h2.Renew(t.Context())
+	_, err := renewPatiently(t, h2)
 	mustBe(t, "renewal of a revoked hold", err, backend.ErrRevoked)
 	MustRelease(t, h1)
 	MustRelease(t, h2)
@@ -123,7 +123,7 @@ func revokerIsNamed(t *testing.T, e *env) {
 	if lost != nil {
 		check("notice", Receive(t, lost, "notice of the revocation"))
 	}
-	_, err := h.Renew(t.Context())
+	_, err := renewPatiently(t, h)
 	check("renewal", err)
 	MustRelease(t, h)
 }
