@@ -63,7 +63,7 @@ func (a *app) placedRuns(shell shellPlace, limit time.Duration) (runs placedRuns
 	tables, _ := host.Tables(cronUser())
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
-	for _, s := range newLinter().Starts(host, tables...) {
+	for _, s := range newLinter().Starts(host, append(tables, host.OthersTables(cronUser())...)...) {
 		s.Run.OtherUser = s.User != cronUser()
 		if s.Run.Flags == nil || s.Ignored != "" || (s.Run.OtherUser && shell.takesAnyLock) {
 			continue

@@ -45,8 +45,13 @@ func (l length) check(flags flagSet, least time.Duration, example string) error 
 	return nil
 }
 
-// exampleWith returns a command for the names and the lock service that the user has typed.
+// exampleWith returns a command for the names and the lock service that the user has typed. A time among the names is meant for --for.
 func exampleWith(c *cobra.Command, subcommand string, names []string) string {
+	isLength := func(name string) bool { return new(length).Set(name) == nil }
+	if start, _, hasFor := strings.Cut(subcommand, " --for "); hasFor && slices.ContainsFunc(names, isLength) {
+		subcommand = start + " --for " + names[slices.IndexFunc(names, isLength)]
+		names = slices.DeleteFunc(slices.Clone(names), isLength)
+	}
 	if len(names) == 0 {
 		names = []string{"NAME"}
 	}

@@ -108,7 +108,7 @@ func (r *rerun) findStart(linter lint.Linter) (none lint.Start, _ error) {
 	if len(failures) > 0 {
 		return none, r.fail(exitUsage, byHandHint, "%v", failures[0])
 	}
-	all := linter.Starts(r.crontabs, tables...)
+	all := linter.Starts(r.crontabs, append(tables, r.crontabs.OthersTables(me)...)...)
 	found := all.Of(r.name)
 	active := found.Where(func(s lint.Start) bool { return s.Ignored == "" })
 	periodic := active.Where(func(s lint.Start) bool { return s.MayBePeriodic() })
@@ -126,7 +126,7 @@ func (r *rerun) findStart(linter lint.Linter) (none lint.Start, _ error) {
 	case len(found) > 0:
 		return none, r.fail(exitUsage, "for details: dlock lint", "%s: %s", found[0].Position, found[0].Ignored)
 	}
-	return none, r.fail(exitUsage, r.noLineHint(all.Names()), "no line in %s's crontabs on this host starts this job", me)
+	return none, r.fail(exitUsage, r.noLineHint(all.Names()), "no active line in %s's crontabs on this host starts this job", me)
 }
 
 func (r *rerun) noLineHint(names []string) string {
@@ -179,7 +179,7 @@ func (r *rerun) confirmLine(start lint.Start) error {
 		r.ui.Print("", "", "its input: "+strings.TrimSuffix(input, "\n"))
 	}
 	host, _ := os.Hostname()
-	if !r.agrees("Run this line now, on " + host + "?") {
+	if !r.agrees("Run this line on " + host + ", if the job still needs a run?") {
 		return r.fail(exitUsage, "", "canceled, nothing was run")
 	}
 	return nil

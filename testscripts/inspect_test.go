@@ -246,8 +246,8 @@ func TestWatchRedrawsInPlace(t *testing.T) {
 	if strings.Contains(screen, "before") || strings.Contains(screen, "ready>") {
 		t.Errorf("not a screen of its own:\n%s", screen)
 	}
-	if lines := strings.Count(screen, "\n") + 1; lines != 6 {
-		t.Errorf("%d lines, want a heading, a summary and a table with two locks:\n%s", lines, screen)
+	if lines := strings.Count(screen, "\n") + 1; lines != 8 {
+		t.Errorf("%d lines, want a heading, a summary and a table with two locks and their reasons:\n%s", lines, screen)
 	}
 
 	m.dlock("release", "deploy", token) // a line less: what is below it must go
@@ -270,10 +270,10 @@ func TestWatchRedrawsInPlace(t *testing.T) {
 func TestWatchFollowsTheWindow(t *testing.T) {
 	m := newTmux(t, 200, 24)
 	for i := range 30 {
-		m.dlock("acquire", "--ttl", "1h", "--reason", "a reason that is long enough to be cut", fmt.Sprintf("a-lock-with-a-long-name-%02d", i))
+		m.dlock("acquire", "--ttl", "1h", fmt.Sprintf("a-lock-with-a-long-name-%02d", i))
 	}
 	m.typed("dlock inspect --watch --interval 1h") // it draws again only because of the window
-	m.awaitWords("FENCING TOKEN", "a-lock-with-a-long-name-00", "long enough to be cut", "… 11 more lines")
+	m.awaitWords("FENCING TOKEN", "a-lock-with-a-long-name-00", "… 11 more lines")
 
 	for _, columns := range []int{80, 40, 20, 120} {
 		m.do("resize-window", "-x", strconv.Itoa(columns), "-y", "12")

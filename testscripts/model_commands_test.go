@@ -116,13 +116,14 @@ func (s *sequence) force() bool {
 	return true
 }
 
-// step must neither release the lock nor store a last run.
+// step must not release the lock, and only counts as its last run afterward.
 func (s *sequence) step() bool {
 	return s.withToken(func(p *party, token string, code int) {
 		if code == 0 {
-			code = 5
+			code = stepCode
+			p.lock.failStep(p)
 		}
-		s.call(code, "run", "--token", token, p.lock.name, "-c", "exit 5")
+		s.call(code, "run", "--token", token, p.lock.name, "-c", fmt.Sprint("exit ", stepCode))
 	})
 }
 

@@ -57,7 +57,22 @@ type modelLock struct {
 
 	lastTurn, lastCode int // of the last run. lastTurn is 0 without one
 
+	steps []failedStep // of the last two holders that had any, the newest first
+
 	started, succeeded bool // the job of --once-per, in this period
+}
+
+// failedStep is the last step of a holder.
+type failedStep struct {
+	holder    *party
+	afterTurn int
+}
+
+const stepCode = 5
+
+func (l *modelLock) failStep(p *party) {
+	others := slices.DeleteFunc(l.steps, func(s failedStep) bool { return s.holder == p })
+	l.steps = append([]failedStep{{p, l.turns}}, others[:min(1, len(others))]...)
 }
 
 // fits reports whether the holders leave room for one more.
@@ -134,6 +149,9 @@ func (l *modelLock) view() view {
 	v.started = l.started
 	if l.lastTurn > 0 {
 		v.lastRun = fmt.Sprint("exit code ", l.lastCode)
+	}
+	if i := slices.IndexFunc(l.steps, func(s failedStep) bool { return !s.holder.holds() }); i >= 0 && l.steps[i].afterTurn >= l.lastTurn {
+		v.lastRun = fmt.Sprint("exit code ", stepCode)
 	}
 	return v
 }

@@ -133,6 +133,26 @@ func (h Host) Tables(user string) (tables []Table, failures []error) {
 	return tables, failures
 }
 
+// spools are the directories of personal crontabs under Debian's cron, cronie and Alpine. They are relative to Etc.
+var spools = []string{"../var/spool/cron/crontabs", "../var/spool/cron", "crontabs"}
+
+// OthersTables returns the personal crontabs of all other users, if AllUsers is set. They only serve to tell root whose job it means.
+func (h Host) OthersTables(user string) (tables []Table) {
+	for _, spool := range spools {
+		dir := filepath.Join(h.Etc, spool)
+		entries, _ := os.ReadDir(dir)
+		for _, e := range entries {
+			if !h.AllUsers || e.Name() == user || !e.Type().IsRegular() || h.system().findUser(e.Name()) == absent {
+				continue
+			}
+			if t, err := readFile(filepath.Join(dir, e.Name())); err == nil {
+				tables = append(tables, Table{Name: e.Name() + "'s crontab", Text: t.Text, Format: UserFormat, Owner: e.Name()})
+			}
+		}
+	}
+	return tables
+}
+
 // Closed returns the system's crontabs that Tables leaves out because the user may not read them.
 func (h Host) Closed() (closed []string) {
 	paths, err := h.systemFiles()
