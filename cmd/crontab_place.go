@@ -179,11 +179,11 @@ func (shell shellPlace) hintFor(r placedRun, subcommand string) string {
 	if r.Run.OtherUser {
 		command = "sudo -u " + text.ShellQuote(r.User) + " " + command
 	}
-	insist := "If you do mean this shell's locks, name their service with --backend or --backend-file"
+	insist := "if you do mean this shell's locks, name their service with --backend or --backend-file"
 	if shell.limits.Implicit {
-		insist = "If you do mean the default locks, add --backend " + text.ShellQuote(shell.limits.Address)
+		insist = "if you do mean the default locks, add --backend " + text.ShellQuote(shell.limits.Address)
 	}
-	return "start with: " + withoutCrontab(command) + ". " + insist
+	return "start with: " + withoutCrontab(command) + ", or " + insist
 }
 
 // withoutCrontab rewords a command for a shell that lacks the crontab's variables.
