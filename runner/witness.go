@@ -21,9 +21,11 @@ type witness struct {
 }
 
 // startWitness must be called after the command has started, or a receipt wouldn't prove that the command has the signal too.
-func startWitness() witness {
-	pid, socket, _ := startHelper(witnessName, nil) // without it, the command may get a signal twice, but never misses one
-	return witness{pid: pid, socket: socket}
+func startWitness() (w witness) {
+	withoutSuspension(func() {
+		w.pid, w.socket, _ = startHelper(witnessName, nil) // without it, the command may get a signal twice, but never misses one
+	})
+	return w
 }
 
 // alsoReceived reports whether a signal was sent to our whole process group.
@@ -63,6 +65,7 @@ func witnessMain() {
 	received := make(chan os.Signal, 8)
 	signal.Notify(received, unix.SIGTERM, unix.SIGHUP)
 	signal.Ignore(unix.SIGINT, unix.SIGQUIT)
+	allowSuspension()
 	showName(witnessName)
 	go func() {
 		for sig := range received {

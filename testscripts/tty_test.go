@@ -186,6 +186,17 @@ func TestTerminalStopAndContinueAfterAWait(t *testing.T) {
 	})
 }
 
+// A command that is suspended at once races with the start of dlock's helper in the same process group.
+func TestTerminalStopRightAfterTheStart(t *testing.T) {
+	term := newTerminal(t)
+	for range 20 {
+		term.typed("dlock run j -- sh -c 'kill -TSTP 0'\n")
+		term.await("Stopped", prompt)
+		term.typed("fg; echo code $?.\n")
+		term.await("code 0.", prompt)
+	}
+}
+
 // stopAndContinue suspends a run with Ctrl-Z after its command has started. Before that, it calls wait.
 func stopAndContinue(t *testing.T, term *terminal, wait func()) {
 	t.Helper()
