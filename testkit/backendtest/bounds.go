@@ -58,7 +58,7 @@ func expiredTokenIsRefused(t *testing.T, e *env) {
 	_, err := renewPatiently(t, holds["renew"])
 	mustBe(t, "renew after the end of the lease", err, want)
 	releaseMustBe(t, "release after the end of the lease", holds["release"], want)
-	_, err = b.Revoke(t.Context(), "revoke", holds["revoke"].Grant().Token, false)
+	_, err = revokePatiently(t.Context(), b, "revoke", holds["revoke"].Grant().Token, false)
 	mustBe(t, "revoke after the end of the lease", err, want)
 }
 

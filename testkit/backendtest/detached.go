@@ -77,8 +77,9 @@ func detachedIsRevoked(t *testing.T, e *env) {
 	for _, immediately := range []bool{false, true} {
 		first := e.acquire(t, Detached(Request("j", Exclusive), time.Hour))
 		next := e.wait(t, Request("j", Exclusive), 1)
-		holder, err := e.client(t).Revoke(t.Context(), "j", first.Grant().Token[:8], immediately)
-		if err != nil || holder.Token != first.Grant().Token || holder.Owner.Kind != backend.Detached {
+		holder, err := removePatiently(t, e.client(t), "j", first.Grant().Token[:8], immediately)
+		isOther := holder != nil && (holder.Token != first.Grant().Token || holder.Owner.Kind != backend.Detached)
+		if err != nil || isOther {
 			t.Fatalf("revoke: %+v, %v", holder, err)
 		}
 		second := next.Hold(t)

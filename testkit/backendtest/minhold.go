@@ -36,7 +36,7 @@ func runIsDetached(t *testing.T, e *env) {
 		t.Errorf("holder %+v, want a detached one for an hour", h)
 	}
 	mustRemember(t, "while it is detached", s.Last, "one", ran)
-	if _, err := e.client(t).Revoke(t.Context(), "j", h.Token, false); err != nil {
+	if _, err := removePatiently(t, e.client(t), "j", h.Token, false); err != nil {
 		t.Fatalf("revoke: %v", err)
 	}
 	e.free(t, run("two"))

@@ -2,6 +2,7 @@ package backendtest
 
 import (
 	"context"
+	"errors"
 	"testing"
 	"time"
 
@@ -36,4 +37,35 @@ func loadPatiently(t testing.TB, s backend.PeriodStore, name string) (backend.Pe
 func forgetPatiently(t testing.TB, f backend.Forgetter, name string) error {
 	_, err := patiently(t.Context(), func() (any, error) { return nil, f.Forget(t.Context(), name) })
 	return err
+}
+
+func revokePatiently(ctx context.Context, b backend.Backend, name, token string, now bool) (backend.Holder, error) {
+	return patiently(ctx, func() (backend.Holder, error) { return b.Revoke(ctx, name, token, now) })
+}
+
+// removePatiently is for a Revoke that frees the lock. The holder is nil if a try without an answer has done that.
+func removePatiently(t testing.TB, b backend.Backend, name, token string, now bool) (*backend.Holder, error) {
+	tries := 0
+	return patiently(t.Context(), func() (*backend.Holder, error) {
+		tries++
+		h, err := b.Revoke(t.Context(), name, token, now)
+		if tries > 1 && errors.Is(err, backend.ErrLost) {
+			return nil, nil
+		}
+		return &h, err
+	})
+}
+
+// swapPatiently also reports true if a try without an answer has stored the text.
+func swapPatiently(t testing.TB, s backend.PeriodStore, name string, old backend.PeriodRecord, text string, keep time.Duration) (bool, error) {
+	tries := 0
+	return patiently(t.Context(), func() (bool, error) {
+		tries++
+		swapped, err := s.SwapPeriod(t.Context(), name, old, []byte(text), keep)
+		if tries == 1 || swapped || err != nil {
+			return swapped, err
+		}
+		stored, err := s.LoadPeriod(t.Context(), name)
+		return string(stored.Text) == text, err
+	})
 }

@@ -60,11 +60,11 @@ func impossibleName(t *testing.T, b backend.Backend, name string) {
 	req := Request(name, Exclusive)
 	_, err := b.Acquire(t.Context(), NoWait(req))
 	mustBe(t, "acquire an impossible name", err, backend.ErrInvalid)
-	_, err = b.Attach(t.Context(), name, req.Token, 0)
+	_, err = attachPatiently(t, b, name, req.Token, 0)
 	mustBe(t, "attach to an impossible name", err, backend.ErrInvalid)
-	_, err = b.Revoke(t.Context(), name, req.Token, false)
+	_, err = revokePatiently(t.Context(), b, name, req.Token, false)
 	mustBe(t, "revoke of an impossible name", err, backend.ErrInvalid)
-	_, err = b.Inspect(t.Context(), name)
+	_, err = inspectPatiently(t.Context(), b, name)
 	mustBe(t, "inspect an impossible name", err, backend.ErrInvalid)
 }
 

@@ -13,7 +13,7 @@ func revokeRun(t *testing.T, e *env) {
 	h := e.acquire(t, Request("j", Exclusive))
 	lost := backend.Lost(h)
 	for range 2 { // the second changes nothing
-		holder, err := e.client(t).Revoke(t.Context(), "j", h.Grant().Token[:8], false)
+		holder, err := revokePatiently(t.Context(), e.client(t), "j", h.Grant().Token[:8], false)
 		if err != nil || holder.Token != h.Grant().Token || holder.Owner.Kind != backend.Run {
 			t.Fatalf("revoke: %+v, %v", holder, err)
 		}
@@ -35,7 +35,7 @@ func revokeRun(t *testing.T, e *env) {
 
 func revokeRunNow(t *testing.T, e *env) {
 	h := e.acquire(t, Request("j", Exclusive))
-	_, err := e.client(t).Revoke(t.Context(), "j", h.Grant().Token, true)
+	_, err := removePatiently(t, e.client(t), "j", h.Grant().Token, true)
 	if errors.Is(err, backend.ErrUnsupported) {
 		if _, err := renewPatiently(t, h); err != nil {
 			t.Errorf("a refused revocation changed something: %v", err)
@@ -61,7 +61,7 @@ func forgetAfterRevokeNow(t *testing.T, e *env) {
 			continue
 		}
 		h := e.acquire(t, Request(name, mode))
-		if _, err := b.Revoke(t.Context(), name, h.Grant().Token, true); err != nil {
+		if _, err := removePatiently(t, b, name, h.Grant().Token, true); err != nil {
 			mustBe(t, "revoke", err, backend.ErrUnsupported)
 			MustRelease(t, h)
 			continue
@@ -81,7 +81,7 @@ func forgetAfterRevokeNow(t *testing.T, e *env) {
 
 func revokeFindsOne(t *testing.T, e *env) {
 	revoke := func(name, prefix string) error {
-		_, err := e.client(t).Revoke(t.Context(), name, prefix, false)
+		_, err := revokePatiently(t.Context(), e.client(t), name, prefix, false)
 		return err
 	}
 	mustBe(t, "revoke of a lock that never was", revoke("j", "abc"), backend.ErrLost)
@@ -112,7 +112,7 @@ func revokerIsNamed(t *testing.T, e *env) {
 	const who = "ann b|c@web1"
 	h := e.acquire(t, Request("j", Exclusive))
 	lost := backend.Lost(h)
-	if _, err := e.client(t).Revoke(backend.WithRevoker(t.Context(), who), "j", h.Grant().Token, false); err != nil {
+	if _, err := revokePatiently(backend.WithRevoker(t.Context(), who), e.client(t), "j", h.Grant().Token, false); err != nil {
 		t.Fatalf("revoke: %v", err)
 	}
 	check := func(what string, err error) {

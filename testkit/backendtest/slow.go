@@ -79,7 +79,8 @@ func recordSlowly(t *testing.T, c *slowClient, req backend.Request) {
 		return err
 	}
 	c.whileSlow(t, func() {
-		ctx, cancel := context.WithTimeout(t.Context(), Patience)
+		// On ZooKeeper this takes many slow answers in a row, and a pause of the server makes it start again.
+		ctx, cancel := context.WithTimeout(t.Context(), 3*Patience)
 		defer cancel()
 		if err := retry.Do(ctx, retry.Record, write); err != nil {
 			t.Fatalf("the record is not written: %v", errors.Join(err, ctx.Err()))
