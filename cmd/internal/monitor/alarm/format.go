@@ -43,6 +43,11 @@ func (f Format) clip(s string, size int) string {
 	return shorten(s, func(short string) bool { return len(f.encode(short)) <= size })
 }
 
+// clipForSubject is clip for the first line, which a command gets in ASCII.
+func (f Format) clipForSubject(s string, size int) string {
+	return shorten(s, func(short string) bool { return len(f.encode(asciiOnly(short))) <= size })
+}
+
 // shorten returns s if it fits, and otherwise its longest beginning that fits with an ellipsis.
 func shorten(s string, fits func(string) bool) string {
 	if fits(s) {

@@ -23,7 +23,7 @@ const (
 
 // summary returns the message's subject and the state of each job, without their output or hints.
 func (d *draft) summary() string {
-	subject := plainText(Plain.clip(plainText(d.subject), summarySubjectBytes)) // the clip ends with an ellipsis
+	subject := plainText(Plain.clipForSubject(plainText(d.subject), summarySubjectBytes)) // the clip ends with an ellipsis
 	s := &draft{
 		maxBytes: summaryBytes - len(pairingUnderscore), subject: subject, more: d.more, greeting: part{[]string{summaryNote}, 1},
 		alarms: d.alarms.summary(), ended: d.ended.summary(), open: d.open.summary(), lostAlarms: d.lostAlarms.summary(),
