@@ -122,11 +122,15 @@ func (r *rerun) findStart(linter lint.Linter) (none lint.Start, _ error) {
 		sudo := "sudo -u " + text.ShellQuote(periodic[0].User) + " " + mistakes.Command("rerun", r.name)
 		return none, r.fail(exitUsage, sudo, "%s runs as another user", periodic[0].Position)
 	case len(active) > 0:
-		return none, r.fail(exitUsage, "run that line yourself", "%s has neither --cron nor --once-per, so dlock can't tell whether a run is missing", active[0].Position)
+		return none, r.notPeriodic(active[0].Position)
 	case len(found) > 0:
 		return none, r.fail(exitUsage, "for details: dlock lint", "%s: %s", found[0].Position, found[0].Ignored)
 	}
 	return none, r.fail(exitUsage, r.noLineHint(all.Names()), "no active line in %s's crontabs on this host starts this job", me)
+}
+
+func (r *rerun) notPeriodic(line string) error {
+	return r.fail(exitUsage, "run that line yourself", "%s has neither --cron nor --once-per, so dlock can't tell whether a run is missing", line)
 }
 
 func (r *rerun) noLineHint(names []string) string {

@@ -76,7 +76,7 @@ func (g *rerunGate) adopt(call cronline.Call) (names []string, err error) {
 	case run.Name != g.name:
 		return nil, g.fail(exitUsage, "run this on the job's own host", "on this host, the line starts %s", run.Name)
 	case !run.Periodic:
-		return nil, g.fail(exitUsage, "run that line yourself", "the line has neither --cron nor --once-per, so dlock can't tell whether a run is missing")
+		return nil, g.notPeriodic("the line")
 	}
 	g.call = verdict.Rerun{Cron: run.Cron, OncePer: run.OncePer, Waits: run.Waits}
 	g.call.Shared, _ = run.Flags.GetStringArray("also-shared")
