@@ -13,7 +13,7 @@ func TestOnlyATypedPauseIsRefused(t *testing.T) {
 	t.Parallel()
 	const acquire = "dlock acquire --ttl 1ms paused" // this fails just after the test for a pause, and leaves the machine's default locks alone
 	term := newTerminal(t)
-	const withoutMachineFile = "-ldflags=-X github.com/dlock/dlock/engine/target.MachineFile=/nonexistent/backend"
+	const withoutMachineFile = integration.LinkFlags + " -X github.com/dlock/dlock/engine/target.MachineFile=/nonexistent/backend"
 	if err := integration.Build(filepath.Join(term.dir, "dlock"), "..", withoutMachineFile); err != nil {
 		t.Fatal(err)
 	}

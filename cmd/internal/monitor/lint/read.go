@@ -92,8 +92,11 @@ type Host struct {
 	AllUsers bool          // check every user's lines in Etc
 }
 
+// etcDir is a variable so that the linker can hide the machine's crontabs from a test.
+var etcDir = "/etc"
+
 // ThisHost has the usual places.
-var ThisHost = Host{Etc: "/etc", Timeout: 10 * time.Second, AllUsers: os.Geteuid() == 0}
+var ThisHost = Host{Etc: etcDir, Timeout: 10 * time.Second, AllUsers: os.Geteuid() == 0}
 
 // Tables returns the user's personal crontab and those of the system, and an error for each one that could not be read.
 func (h Host) Tables(user string) (tables []Table, failures []error) {
