@@ -30,6 +30,7 @@ func (s *Server) command() []string {
 	case "minio":
 		return []string{
 			"env", "MINIO_UPDATE=off", "MINIO_BROWSER=off", "MINIO_CALLHOME_ENABLE=off", "MINIO_ROOT_USER=" + Access, "MINIO_ROOT_PASSWORD=" + s.secret,
+			"HOME=" + s.dir, // it creates ~/.minio, even with --certs-dir
 			s.minio, "server", "--quiet", "--certs-dir", filepath.Join(s.dir, "certs"), "--address", s.Addr(), data,
 		}
 	case "seaweedfs":
