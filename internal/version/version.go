@@ -8,7 +8,7 @@ import (
 )
 
 // number is the release that this source is, or will become. tools/version reads this line.
-const number = "0.18.0"
+const number = "0.19.0"
 
 // pseudoVersion matches what the go command calls a commit without a tag. Its groups are the time and the commit.
 const pseudoVersion = `[-.](\d{14})-([0-9a-f]{12})$`

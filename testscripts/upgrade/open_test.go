@@ -103,6 +103,10 @@ func useLock(h host, l lock, fence uint64) {
 	if l.Name == "sequence" {
 		h.want(lost, "run", "--sequence=41", l.Name, "true")
 	}
+	if l.Name == "paused" {
+		usePause(h, l.Name)
+		l.State = "free"
+	}
 	isJob := l.Name == "once-per" || l.Name == "cron" || l.Name == "warn-after"
 	if isJob && h.want(0, "run", "--once-per", sampleTTL.String(), l.Name, "echo", "ran") != "" {
 		h.t.Error("the job ran twice in its period")
@@ -121,5 +125,19 @@ func useLock(h host, l lock, fence uint64) {
 	}
 	if next := h.fence(l.Name); next <= fence {
 		h.t.Errorf("the fencing token %d follows %d", next, fence)
+	}
+}
+
+// usePause ends a restored pause, whose job has a skipped start and a silence.
+func usePause(h host, name string) {
+	shown := h.want(0, "inspect", name)
+	for _, want := range []string{"paused by", "silenced by", "skipped"} {
+		if !strings.Contains(shown, want) {
+			h.t.Errorf("inspect doesn't say %q:\n%s", want, shown)
+		}
+	}
+	h.want(busy, "run", "-n", name, "true")
+	if said := h.want(0, "resume", name); !strings.Contains(said, "dlock rerun "+name) {
+		h.t.Errorf("resume doesn't offer the skipped run:\n%s", said)
 	}
 }

@@ -83,6 +83,11 @@ func recordSample(t *testing.T, s service, r release, path string) {
 	if old.accepts("run", "--once-per", sampleTTL.String(), "--warn-after=1h", "warn-after", "true") {
 		names = append(names, "warn-after")
 	}
+	if old.accepts("pause", "--for", sampleTTL.String(), "--allow-unknown", reason, "paused") { // the same release brought silences and marks
+		old.want(busy, "run", "--cron", sampleCron, "paused", "true")
+		old.want(0, "silence", "--for", sampleTTL.String(), reason, "paused")
+		names = append(names, "paused")
+	}
 	old.accepts(sampleCheck...)
 	if r.number >= 8 && !strings.Contains(old.shell(sampleLintCheck), "no-such-flag") { // 0.8.0 brought --lint
 		t.Fatal("the check sent no alarm about the crontab")
