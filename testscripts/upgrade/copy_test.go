@@ -25,10 +25,11 @@ func TestCopyOfSamples(t *testing.T) {
 			if integration.All {
 				reader = list[len(list)-1].program(t)
 			}
-			for _, r := range list[s.since-1:] {
-				if withEarlier := *all || (s.name == "file" && integration.All); !r.latest && !withEarlier {
-					continue
-				}
+			sampled := s.sampled(t)
+			if withEarlier := *all || (s.name == "file" && integration.All); !withEarlier {
+				sampled = sampled[len(sampled)-1:]
+			}
+			for _, r := range sampled {
 				t.Run(r.String(), func(t *testing.T) {
 					from, v := server.create(t, r.number), loadSample(t, r.file(s.name+".json"))
 					server.restore(t, r.number, v)

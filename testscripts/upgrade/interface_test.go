@@ -15,13 +15,13 @@ import (
 	"github.com/dlock/dlock/internal/proc"
 )
 
-// TestCommandLines runs the command lines that worked with each release. With -record, the release runs them.
+// TestCommandLines runs the command lines that worked with each release. With -record, the latest release runs its own.
 func TestCommandLines(t *testing.T) {
 	t.Parallel()
 	const functions = `exits() { want=$1 got=0; shift; "$@" || got=$?; test $got = $want; }` + "\n"
 	for _, r := range releases(t) {
 		program := today
-		if *record {
+		if *record && r.latest {
 			program = r.program(t)
 		}
 		for _, line := range readLines(t, r.file("commands.txt")) {
@@ -33,7 +33,8 @@ func TestCommandLines(t *testing.T) {
 	}
 }
 
-// TestInterface checks that today's dlock has every flag, variable, JSON field and metric of each release.
+// TestInterface checks that today's dlock has every flag, variable, JSON field and metric that a release has had. With -record,
+// the latest release adds its own.
 func TestInterface(t *testing.T) {
 	t.Parallel()
 	has := outputs(t, today)
@@ -43,17 +44,20 @@ func TestInterface(t *testing.T) {
 		c.Flags().AddFlagSet(root.PersistentFlags())
 		c.Flags().VisitAll(func(f *pflag.Flag) { has.addFlag(c.Name(), f.Shorthand, f.Name, f.NoOptDefVal == "") })
 	}
-	for _, r := range releases(t) {
-		path := r.file("interface.txt")
-		if mustRecord(path) {
-			had := outputs(t, r.program(t))
-			had.addHelp(host{t, r.program(t), "file://" + t.TempDir()})
-			writeFile(t, path, strings.Join(slices.Sorted(maps.Keys(had)), "\n")+"\n")
-		}
+	const path = "testdata/interface.txt"
+	if *record {
+		list := releases(t)
+		program := list[len(list)-1].program(t)
+		had := outputs(t, program)
+		had.addHelp(host{t, program, "file://" + t.TempDir()})
 		for _, name := range readLines(t, path) {
-			if !has[name] {
-				t.Errorf("%s had this, and today's dlock does not: %s", r, name)
-			}
+			had[name] = true
+		}
+		writeFile(t, path, strings.Join(slices.Sorted(maps.Keys(had)), "\n")+"\n")
+	}
+	for _, name := range readLines(t, path) {
+		if !has[name] {
+			t.Errorf("a release had this, and today's dlock does not: %s", name)
 		}
 	}
 }

@@ -1,7 +1,9 @@
 package upgrade
 
 import (
+	"os"
 	"runtime"
+	"slices"
 	"testing"
 
 	"github.com/dlock/dlock/testkit/integration"
@@ -41,7 +43,19 @@ var services = []service{
 	{name: "s3", start: startS3, since: 2},
 }
 
-// TestServices opens the samples of each release on files, and those of the latest on the servers. "make test-all" opens all
+// sampled returns the releases that have a sample of the service, oldest first. The others have stored nothing new.
+func (s service) sampled(t *testing.T) []release {
+	list := slices.DeleteFunc(releases(t), func(r release) bool {
+		_, err := os.Stat(r.file(s.name + ".json"))
+		return err != nil && !(*record && r.latest)
+	})
+	if len(list) == 0 || list[0].number != s.since {
+		t.Fatalf("the first sample of %s is missing", s.name)
+	}
+	return list
+}
+
+// TestServices opens all samples on files, and the newest ones on the servers. "make test-all" opens all
 // samples, and also runs today's dlock beside the latest release.
 func TestServices(t *testing.T) {
 	t.Parallel()
@@ -52,19 +66,29 @@ func TestServices(t *testing.T) {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()
 			server, list := s.start(t), releases(t)
+			if !s.liveHolders {
+				testSamples(t, s, server)
+			}
 			for _, r := range list[s.since-1:] {
-				if isWanted := r.latest || s.name == "file" || integration.All; isWanted && !s.liveHolders {
-					t.Run("sample-"+r.String(), func(t *testing.T) {
-						if s.name == "file" { // no server can be starved
-							t.Parallel()
-						}
-						testSample(t, s, server, r)
-					})
-				}
 				if integration.All && (r.latest || *all) {
 					t.Run("beside-"+r.String(), func(t *testing.T) { testBeside(t, s, server.create(t, len(list)+r.number), r) })
 				}
 			}
+		})
+	}
+}
+
+func testSamples(t *testing.T, s service, server store) {
+	list := s.sampled(t)
+	if s.name != "file" && !integration.All {
+		list = list[len(list)-1:]
+	}
+	for _, r := range list {
+		t.Run("sample-"+r.String(), func(t *testing.T) {
+			if s.name == "file" { // no server can be starved
+				t.Parallel()
+			}
+			testSample(t, s, server, r)
 		})
 	}
 }
