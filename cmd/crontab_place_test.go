@@ -7,6 +7,7 @@ import (
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/cmd/internal/monitor/lint"
+	"github.com/dlock/dlock/cmd/internal/place"
 	"github.com/dlock/dlock/engine/target"
 )
 
@@ -37,7 +38,7 @@ func TestPauseOnTheWrongLocksIsRefused(t *testing.T) {
 	} {
 		h.write("crontab", strings.ReplaceAll(crontab, " ME ", " "+cronUser()+" ")+"\n")
 		a := app{crontabs: lint.Host{Etc: h.dir, AllUsers: true}, settings: settings{machineFile: h.dir + "/machine"}}
-		err := a.refuseWrongPlace("pause", shellPlace{limits: backend.Limits{Implicit: true, Address: "file:///locks"}}, time.Hour, "j")
+		err := a.refuseWrongPlace("pause", place.Shell{Limits: backend.Limits{Implicit: true, Address: "file:///locks"}}, time.Hour, "j")
 		if (err != nil) != refused || (err != nil && strings.Contains(err.(*exitError).hint, "hunter2")) {
 			t.Errorf("%s: %#v", crontab, err)
 		}
@@ -62,7 +63,7 @@ func TestPauseOnAServerNeedsItsKindAndNamespace(t *testing.T) {
 	} {
 		h.write("crontab", strings.ReplaceAll(crontab, " ME ", " "+cronUser()+" ")+"\n")
 		a := app{crontabs: lint.Host{Etc: h.dir}, settings: settings{machineFile: h.dir + "/machine"}}
-		if err := a.refuseWrongPlace("pause", shellPlace{Target: target.Target{URL: "redis://h"}, limits: backend.Limits{Address: "redis://h:6379"}}, time.Hour, "j"); (err != nil) != refused {
+		if err := a.refuseWrongPlace("pause", place.Shell{Target: target.Target{URL: "redis://h"}, Limits: backend.Limits{Address: "redis://h:6379"}}, time.Hour, "j"); (err != nil) != refused {
 			t.Errorf("%s: %v", crontab, err)
 		}
 	}
@@ -70,7 +71,7 @@ func TestPauseOnAServerNeedsItsKindAndNamespace(t *testing.T) {
 
 func TestNamespaceDoesNotNameTheService(t *testing.T) {
 	h := newCronHost(t)
-	shell := shellPlace{Target: target.Target{Namespace: "shop", NamespaceSet: true}, limits: backend.Limits{Implicit: true, Address: "file:///locks"}}
+	shell := place.Shell{Target: target.Target{Namespace: "shop", NamespaceSet: true}, Limits: backend.Limits{Implicit: true, Address: "file:///locks"}}
 	for crontab, refused := range map[string]bool{
 		"AT2 ME DAILY --backend redis://h --namespace shop j job":    true,
 		"AT2 ME DAILY --backend redis://h --namespace staging j job": false,

@@ -1,10 +1,9 @@
 package cmd
 
 import (
-	"os"
-
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/backend/file"
+	"github.com/dlock/dlock/cmd/internal/place"
 	"github.com/dlock/dlock/engine/target"
 )
 
@@ -29,19 +28,5 @@ func (a *app) target() (target.Target, error) {
 // namesDefaultLocks reports whether a URL only spells out the default directory.
 func namesDefaultLocks(url string) bool {
 	defaults, err := file.Default()
-	return err == nil && leadsTo(url, defaults.Dir)
-}
-
-// leadsTo reports whether a URL is that of the file locks in this directory.
-func leadsTo(url, dir string) bool {
-	opts, err := file.ParseURL(url)
-	if err != nil {
-		return false
-	}
-	if opts.Dir == dir {
-		return true
-	}
-	named, _ := os.Stat(opts.Dir) // SameFile accepts nil
-	meant, _ := os.Stat(dir)
-	return os.SameFile(named, meant)
+	return err == nil && place.LeadsTo(url, defaults.Dir)
 }
