@@ -12,8 +12,8 @@ import (
 	"github.com/dlock/dlock/internal/text"
 )
 
-// isPause reports whether a holder comes from dlock pause or dlock acquire.
-func isPause(h backend.Holder) bool { return h.Owner.Kind == backend.Detached && !h.Owner.MinHold }
+// isDetached reports whether a holder comes from dlock pause or dlock acquire.
+func isDetached(h backend.Holder) bool { return h.Owner.Kind == backend.Detached && !h.Owner.MinHold }
 
 // longestPause returns the pause of a lock that ends last, among those that keep out the same jobs as mode, or nil.
 func longestPause(s backend.Status, mode backend.Mode) *schedule.Pause {
@@ -21,7 +21,7 @@ func longestPause(s backend.Status, mode backend.Mode) *schedule.Pause {
 		return p
 	}
 	pauses := slices.DeleteFunc(slices.Clone(s.Holders), func(h backend.Holder) bool {
-		return !isPause(h) || (h.Mode.Kind != backend.Exclusive && h.Mode != mode)
+		return !isDetached(h) || (h.Mode.Kind != backend.Exclusive && h.Mode != mode)
 	})
 	if len(pauses) == 0 {
 		return nil

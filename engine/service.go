@@ -53,8 +53,8 @@ func (s *Service) AwaitCleanup(ctx context.Context) []cleanup.Leftover { return 
 
 // Lifetime returns how long a request that AwaitCleanup has returned can keep others out.
 func (s *Service) Lifetime(req cleanup.Leftover) time.Duration {
-	if limits := s.b.Limits(); limits.Kind == "consul" { // a session lasts twice its TTL, and the lock-delay follows
-		return 2*req.TTL + limits.MaxLease
+	if limits := s.b.Limits(); limits.DoublesTTL { // Consul's lock-delay follows
+		return limits.Stretch()*req.TTL + limits.MaxLease
 	}
 	return req.TTL
 }
