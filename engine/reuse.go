@@ -101,8 +101,8 @@ func (a *Acquisition) outer(ctx context.Context) (backend.Hold, backend.Holder, 
 	return hold, h, err
 }
 
-// shareNested is like share, but also accepts a dlock run, or the keeper of an earlier release. These stop only their
-// descendants, so the error stays ErrRunning for other processes.
+// shareNested is like share, but also accepts a dlock run, or a keeper whose socket is in another network namespace. These
+// stop only their descendants, so the error stays ErrRunning for other processes.
 func (a *Acquisition) shareNested(ctx context.Context, h backend.Holder, seen *backend.PeriodRecord) (backend.Hold, error) {
 	hold, err := a.share(ctx, h, seen)
 	if !errors.Is(err, backend.ErrRunning) {

@@ -17,7 +17,7 @@ import (
 )
 
 var (
-	// ErrNotFound means that the keeper runs on another host or in another container, has ended, or is too old to listen.
+	// ErrNotFound means that the keeper runs on another host or in another container, or has ended.
 	ErrNotFound = errors.New("the dlock that keeps this lock cannot be reached from here")
 	// ErrEnding means that the keeper is giving up the lock.
 	ErrEnding = errors.New("the script that holds this lock has ended, or is being stopped")

@@ -76,14 +76,11 @@ func jobURL(env func(string) string) string {
 
 // SameProcess reports whether a and b describe the same process. The kernel reuses process IDs.
 func SameProcess(a, b backend.Owner) bool {
-	return a.BootID == b.BootID && a.PIDNS == b.PIDNS && a.PID == b.PID && sameStart(a.Start, b.Start)
+	return a.BootID == b.BootID && a.PIDNS == b.PIDNS && a.PID == b.PID && a.Start == b.Start
 }
 
 // SameRun is SameProcess for owners that may be on different hosts.
 func SameRun(a, b backend.Owner) bool { return a.Host == b.Host && SameProcess(a, b) }
-
-// sameStart reports whether two starts may be those of one process. On macOS, releases up to 0.4.0 store none.
-func sameStart(a, b uint64) bool { return a == b || a == 0 || b == 0 }
 
 // Parent finds a dlock run that started this process, directly or indirectly, among the holders. Waiting for
 // it would never end. A script that has become this process through exec counts too.
@@ -131,7 +128,8 @@ func StateOf(o backend.Owner) State {
 	}
 	p, err := proc.Get(o.PID)
 	gone := errors.Is(err, fs.ErrNotExist) && isGone(o.PID)
-	reusedOrZombie := err == nil && (!sameStart(p.Start, o.Start) || p.Zombie)
+	reused := o.Start != 0 && p.Start != o.Start // a holder that couldn't read its own start must not look dead, or its lock could be freed
+	reusedOrZombie := err == nil && (reused || p.Zombie)
 	switch {
 	case ours && (gone || reusedOrZombie):
 		return Ended

@@ -24,12 +24,11 @@ func TestJobURL(t *testing.T) {
 	}
 }
 
-// On macOS, releases up to 0.4.0 store no start.
+// A sandbox may keep a holder from reading its own start.
 func TestHolderWithoutAStartHasNotEnded(t *testing.T) {
 	self := Self(backend.Run, nil, "")
-	old := self
-	old.Start = 0
-	if StateOf(old) == Ended || !SameProcess(self, old) {
-		t.Errorf("%+v does not count as this process", old)
+	self.Start = 0
+	if StateOf(self) == Ended {
+		t.Errorf("%+v counts as ended", self)
 	}
 }
