@@ -61,7 +61,8 @@ func startLastThread(t *testing.T) *lastThread {
 // the end of its socket, unless that stays open.
 func (l *lastThread) die(killIn time.Duration, socketStaysOpen bool) time.Duration {
 	l.t.Helper()
-	signalAll(unix.SIGSTOP, l.guardProcess)
+	suspend(l.t, l.guardProcess.PID)
+	died := time.Now() // before the guard can know
 	last := orders{
 		parent: l.thread.PID, pid: l.command.PID, start: l.command.Start, since: l.thread.Start,
 		limits: limits{kill: in(killIn)}, mark: l.mark, cleanup: true,
@@ -72,7 +73,6 @@ func (l *lastThread) die(killIn time.Duration, socketStaysOpen bool) time.Durati
 	if !socketStaysOpen {
 		_ = unix.Shutdown(l.guard.socket, unix.SHUT_WR)
 	}
-	died := time.Now()
 	signalAll(unix.SIGCONT, l.guardProcess)
 	eventually(l.t, "the command's end", func() bool { return !lives(l.command) })
 	return time.Since(died)

@@ -115,7 +115,7 @@ func TestStoppedGuardDoesNotHoldARunUp(t *testing.T) {
 	r.begin()
 	r.has(treeParts...)
 	guard := r.awaitGuard(0)
-	_ = unix.Kill(guard.PID, unix.SIGSTOP)
+	suspend(t, guard.PID)
 	next := r.awaitGuard(guard.PID) // once its pipe is full
 	_ = r.Process.Kill()
 	(&tally{t: t}).check(r, time.Now())

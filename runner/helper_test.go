@@ -285,10 +285,24 @@ func becomeTracer(t *testing.T) {
 // suspend stops the run's own process.
 func (r *run) suspend() {
 	r.t.Helper()
-	_ = r.Process.Signal(unix.SIGSTOP)
-	eventually(r.t, "the run to stop", func() bool {
-		p, _ := proc.Get(r.Process.Pid)
-		return p.Stopped
+	suspend(r.t, r.Process.Pid)
+}
+
+// suspend returns when a process has stopped. SIGSTOP only takes effect when each thread next gets a CPU, and until then the
+// process can react to what the test does next.
+func suspend(t *testing.T, pid int) {
+	t.Helper()
+	_ = unix.Kill(pid, unix.SIGSTOP)
+	runs := func(id int) bool {
+		p, _ := proc.Get(id)
+		return !p.Stopped
+	}
+	eventually(t, "the process to stop", func() bool {
+		threads, _ := os.ReadDir(fmt.Sprintf("/proc/%d/task", pid)) // only Linux lists them
+		return !runs(pid) && !slices.ContainsFunc(threads, func(thread os.DirEntry) bool {
+			id, _ := strconv.Atoi(thread.Name())
+			return runs(id)
+		})
 	})
 }
 

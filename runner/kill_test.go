@@ -258,7 +258,7 @@ func TestKilledNestedRunKeepsTheLock(t *testing.T) {
 		}
 		return found
 	})
-	_ = unix.Kill(guard.PID, unix.SIGSTOP)
+	suspend(t, guard.PID)
 	_ = unix.Kill(inner.PID, unix.SIGKILL)
 	select {
 	case <-r.waited:
