@@ -22,11 +22,16 @@ func (j job) loggingProblem() Problem {
 		return Problem{}
 	}
 	mayEndEarly := shell.shellFlags().exitsOnError || slices.ContainsFunc(calls, func(c call) bool { return among("set exit", c.program()) })
-	for _, last := range deciding(script.Stmts) {
+	deciders := deciding(script.Stmts)
+	passesFailureOn := func(d decider) bool { return !endsInLog(d.statement) && doesWork(d.statement) }
+	if slices.ContainsFunc(deciders, passesFailureOn) { // the rest may only log a size or some context
+		return Problem{}
+	}
+	for _, last := range deciders {
 		pipe, _ := last.statement.Cmd.(*syntax.BinaryCmd)
-		stages := stagesOf(last.statement)
 		switch {
-		case !onlyLogs(stages[len(stages)-1]):
+		case !endsInLog(last.statement):
+		case mayEndEarly && worksBefore(last.statement, script):
 		case onlyLogs(last.statement) && last.followsWork && !mayEndEarly:
 			return Problem{
 				Text: "the job's last command only writes a log, and hides the exit code before it, so a failure counts as a success",
@@ -74,4 +79,32 @@ func onlyLogs(statement *syntax.Stmt) bool {
 		c, ok := simpleCall(stage)
 		return !ok || !among(loggingPrograms, c.program())
 	})
+}
+
+// endsInLog reports whether a statement has the exit code of one of loggingPrograms.
+func endsInLog(statement *syntax.Stmt) bool {
+	stages := stagesOf(statement)
+	return onlyLogs(stages[len(stages)-1])
+}
+
+// preparingPrograms are hardly ever the point of a job.
+const preparingPrograms = quickCommands + " " + loggingPrograms + " set exit test [ sleep"
+
+// doesWork reports whether a statement, or one inside it, starts any other program.
+func doesWork(statement *syntax.Stmt) bool { return worksUntil(statement.End(), statement) }
+
+// worksBefore reports whether a script may have done its work before it gets to a statement.
+func worksBefore(statement *syntax.Stmt, script *syntax.File) bool {
+	return worksUntil(statement.Pos(), script)
+}
+
+func worksUntil(end syntax.Pos, code syntax.Node) bool {
+	for node := range syntax.Preorder(code) {
+		if statement, ok := node.(*syntax.Stmt); ok && end.After(statement.Pos()) {
+			if c, ok := simpleCall(statement); ok && !among(preparingPrograms, c.program()) {
+				return true
+			}
+		}
+	}
+	return false
 }
