@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"sync"
 	"syscall"
 	"time"
 
@@ -35,6 +36,24 @@ func (s Shutdown) Note(sig os.Signal) {
 	select {
 	case s <- sig:
 	default:
+	}
+}
+
+// UntilSignal returns a context that ends at a signal. Once stop has returned, Context still sees that signal.
+func (s Shutdown) UntilSignal() (_ context.Context, stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	var watching sync.WaitGroup
+	watching.Go(func() {
+		select {
+		case sig := <-s:
+			s.Note(sig)
+			cancel()
+		case <-ctx.Done():
+		}
+	})
+	return ctx, func() {
+		cancel()
+		watching.Wait()
 	}
 }
 

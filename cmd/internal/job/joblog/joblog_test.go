@@ -57,7 +57,7 @@ func TestLastLines(t *testing.T) {
 		} {
 			f, _ := begin(t)
 			write(t, f, output)
-			if got, _ := f.Close("exit code 1", true); !slices.Equal(got, want) {
+			if got, _ := f.Close(t.Context(), "exit code 1", true); !slices.Equal(got, want) {
 				t.Errorf("%.50q ends with %.50q, want %q", output, got, want)
 			}
 		}
@@ -68,7 +68,7 @@ func TestRunStandsBetweenTwoLines(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, path := begin(t)
 		write(t, f, "output")
-		f.Close("exit code 3", true)
+		f.Close(t.Context(), "exit code 3", true)
 		text, err := os.ReadFile(path)
 		check(t, err)
 		if !regexp.MustCompile(`\Aan old line\n=== dlock \S+ nightly: started\noutput\n=== dlock \S+ nightly: exit code 3\n\z`).Match(text) {
@@ -104,7 +104,7 @@ func TestRotation(t *testing.T) {
 			awaitOutput(t, path, "before\n")
 			check(t, c.rotate(path))
 			write(t, f, c.after)
-			if got, _ := f.Close("exit code 1", true); !slices.Equal(got, c.want) {
+			if got, _ := f.Close(t.Context(), "exit code 1", true); !slices.Equal(got, c.want) {
 				t.Errorf("%s: %q, want %q", name, got, c.want)
 			}
 		}
@@ -118,7 +118,7 @@ func TestOnlyTheEndIsRead(t *testing.T) {
 		write(t, f, "\nend\n")
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		lines, _ := f.Close("exit code 1", true)
+		lines, _ := f.Close(t.Context(), "exit code 1", true)
 		runtime.ReadMemStats(&after)
 		if allocated := after.TotalAlloc - before.TotalAlloc; allocated > 1<<20 || !slices.Equal(lines, []string{"end"}) {
 			t.Errorf("%d bytes were allocated for %.50q", allocated, lines)
@@ -131,7 +131,7 @@ func TestFailedWriteIsReportedWithTheLines(t *testing.T) {
 		f, _ := begin(t)
 		write(t, f, "half a li")
 		check(t, f.output.Close())
-		if lines, err := f.Close("exit code 1", true); err != os.ErrClosed || !slices.Equal(lines, []string{"half a li"}) {
+		if lines, err := f.Close(t.Context(), "exit code 1", true); err != os.ErrClosed || !slices.Equal(lines, []string{"half a li"}) {
 			t.Errorf("got %q and %v", lines, err)
 		}
 	})
@@ -150,7 +150,7 @@ func TestFIFO(t *testing.T) {
 		f, err := Open(path, "j")
 		check(t, err)
 		write(t, f, "output\n")
-		if lines, _ := f.Close("exit code 1", true); lines != nil {
+		if lines, _ := f.Close(t.Context(), "exit code 1", true); lines != nil {
 			t.Errorf("dlock has read %q", lines)
 		}
 		text := make([]byte, 999)
@@ -171,12 +171,12 @@ func TestBusyCPU(t *testing.T) {
 		succeeded, _ := begin(t)
 		write(t, succeeded, "done\n")
 		began := time.Now()
-		if lines, err := succeeded.Close("exit code 0", false); err != nil || lines != nil || time.Since(began) > 0 {
+		if lines, err := succeeded.Close(t.Context(), "exit code 0", false); err != nil || lines != nil || time.Since(began) > 0 {
 			t.Errorf("a success took %v, and gave %q and %v", time.Since(began), lines, err)
 		}
 		failed, _ := begin(t)
 		write(t, failed, "no space left\n")
-		if lines, err := failed.Close("exit code 1", true); err != nil || !slices.Equal(lines, []string{"no space left"}) {
+		if lines, err := failed.Close(t.Context(), "exit code 1", true); err != nil || !slices.Equal(lines, []string{"no space left"}) {
 			t.Errorf("a failure gave %q and %v", lines, err)
 		}
 	})
