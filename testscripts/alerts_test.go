@@ -32,6 +32,7 @@ func TestAlerts(t *testing.T) {
 		"silenced":            {job + " false || :; dlock silence --for 1d nightly", time.Hour, nil},
 		"another is silenced": {job + " false || :; dlock run other true; dlock silence --for 1d other", time.Hour, []string{"JobFailedOrCrashed", "NoSuccessOnRecord"}},
 		"paused":              {job + " true; dlock pause --for 1d nightly", time.Hour, nil},
+		"pause lingers":       {job + " true; dlock pause --for 30m nightly", time.Hour, []string{"JobHangs"}},
 		"hangs":               {job + " true; dlock acquire --ttl 1d nightly", time.Hour, []string{"JobHangs"}},
 		"short outage":        {"export DLOCK_BACKEND=file://$PWD/rules.yml", 2 * time.Minute, nil},
 		"service down":        {"export DLOCK_BACKEND=file://$PWD/rules.yml", time.Hour, []string{"LockServiceDown", "NoSuccessOnRecord"}},
@@ -66,7 +67,7 @@ func ruleTest(t *testing.T, metrics string, began time.Time, after time.Duration
 		if err != nil {
 			t.Fatal(err)
 		}
-		if strings.Contains(m[1], "_start_seconds") {
+		if strings.Contains(m[1], "_start_seconds") || strings.Contains(m[1], "_until_seconds") {
 			value -= float64(began.Unix())
 		}
 		if strings.HasPrefix(m[1], "dlock_lock_age_seconds") {

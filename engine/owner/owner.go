@@ -91,6 +91,15 @@ func Parent(holders []backend.Holder) (backend.Holder, bool) {
 	return holderAmong(holders, proc.Ancestors(os.Getpid()))
 }
 
+// Descends reports whether the process of a run has started that of o, directly or indirectly. Only their own host knows.
+func Descends(o, run backend.Owner) (descends, isKnown bool) {
+	if !isHere(o) || !isHere(run) || run.Kind != backend.Run {
+		return false, false
+	}
+	_, found := holderAmong([]backend.Holder{{Owner: run}}, proc.Ancestors(o.PID))
+	return found, true
+}
+
 // holderAmong returns the holder that is the first one of these processes.
 func holderAmong(holders []backend.Holder, pids []int) (backend.Holder, bool) {
 	boot, ns := boottime.BootID(), proc.Namespace()

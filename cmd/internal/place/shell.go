@@ -2,6 +2,7 @@ package place
 
 import (
 	"context"
+	"maps"
 	"slices"
 
 	"github.com/dlock/dlock/backend"
@@ -33,6 +34,7 @@ const (
 type run struct {
 	lint.Start
 	service, namespace sameness
+	hasOtherURL        bool // for the same kind of server. See TellServersApart
 }
 
 // Runs are the runs that a command may mean.
@@ -53,7 +55,7 @@ func (shell Shell) Runs(ctx context.Context, starts lint.Starts, choose Chooser)
 		if r.namespace == different && shell.NamespaceSet { // the user has said which jobs are meant
 			continue
 		}
-		r.service = shell.compareService(ctx, s.Run, choice)
+		r.service, r.hasOtherURL = shell.compareService(ctx, s.Run, choice)
 		if r.service == different && shell.MovesTo != nil && (Service{Target: *shell.MovesTo}).Compare(ctx, choice, s.Run.OtherUser) == Same {
 			r.service = same
 		}
@@ -79,25 +81,29 @@ func (shell Shell) compareNamespace(namespace string) sameness {
 }
 
 // compareService gives a line the benefit of every doubt, unless the shell has the default locks, which is the usual mistake.
-func (shell Shell) compareService(ctx context.Context, line lint.Run, choice Choice) sameness {
+func (shell Shell) compareService(ctx context.Context, line lint.Run, choice Choice) (_ sameness, hasOtherURL bool) {
 	hasChosen := !shell.Limits.Implicit
 	switch {
 	case hasChosen && (shell.TakesAnyLock || line.Place == "" || choice.Source == Defaults): // cron may give it more variables
-		return same
+		return same, false
 	case line.Place == "":
-		return mayBeSame
+		return mayBeSame, false
 	case line.OtherUser && choice.Source == Defaults:
-		return different
+		return different, false
 	}
 	here := Service{Target: shell.Target}
 	if dir, err := file.ParseURL(shell.Limits.Address); err == nil {
 		here.Dir = dir.Dir
 	}
-	if match := here.Compare(ctx, choice, line.OtherUser); match == Different || (match == Hidden && !hasChosen) {
-		return different
+	match := here.Compare(ctx, choice, line.OtherUser)
+	if match == Different || (match == Hidden && !hasChosen) {
+		return different, false
 	}
-	return same
+	return same, match == SameKind
 }
+
+// Names returns the names of the runs' locks, as far as they're known.
+func (runs Runs) Names() []string { return slices.Collect(maps.Keys(runs.byLock)) }
 
 // of returns the runs that take a lock. The user's own come before those of others, and a certain name before a likely one.
 func (runs Runs) of(name string) []*run {

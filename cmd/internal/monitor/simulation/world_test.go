@@ -121,8 +121,9 @@ func (w *world) start(h *host, name string, exitCode int) outcome {
 var operator = backend.Owner{Kind: backend.Detached, User: "ann", Host: "laptop", BootID: "laptop"}
 
 func (w *world) pause(name string, d time.Duration) {
-	_, err := w.service.Pause(w.t.Context(), engine.PauseRequest{Name: name, For: d, By: operator})
+	lock, err := w.service.Status(w.t.Context(), name)
 	w.must(err)
+	w.must(w.service.Pausing([]backend.Status{lock}, engine.PauseRequest{For: d, By: operator}).Run(w.t.Context()))
 }
 
 func (w *world) resume(name string) {
