@@ -19,23 +19,28 @@ func TestAlerts(t *testing.T) {
 	t.Parallel()
 	rules := regexp.MustCompile("(?s)```text\n(groups:.*?)```").FindStringSubmatch(read(t, "../docs/monitoring.md"))[1]
 	const job = "dlock run --once-per 1d nightly"
+	const skip = "dlock pause --for 1d --allow-unknown zz-all; ! dlock run --cron '0 0 29 2 *' --also-shared zz-all rare true"
 	for name, c := range map[string]struct {
 		script string
 		after  time.Duration
 		want   []string
 	}{
-		"healthy":             {job + " true; dlock run nightly false || :", time.Hour, nil},
-		"readers hide it":     {job + " false || :; dlock run -s nightly true; dlock run --also nightly deploy true", time.Hour, []string{"JobFailedOrCrashed", "NoSuccessOnRecord"}},
-		"crashed":             {job + " -c 'kill -9 $PPID' || :; dlock run nightly true", time.Hour, []string{"JobFailedOrCrashed", "NoSuccessOnRecord"}},
-		"a weekend":           {job + " true", 72 * time.Hour, nil},
-		"missed":              {job + " true; dlock run --once-per 0.1s other true; while dlock inspect --check; do :; done", time.Hour, []string{"JobMissed"}},
-		"silenced":            {job + " false || :; dlock silence --for 1d nightly", time.Hour, nil},
-		"another is silenced": {job + " false || :; dlock run other true; dlock silence --for 1d other", time.Hour, []string{"JobFailedOrCrashed", "NoSuccessOnRecord"}},
-		"paused":              {job + " true; dlock pause --for 1d nightly", time.Hour, nil},
-		"pause lingers":       {job + " true; dlock pause --for 30m nightly", time.Hour, []string{"JobHangs"}},
-		"hangs":               {job + " true; dlock acquire --ttl 1d nightly", time.Hour, []string{"JobHangs"}},
-		"short outage":        {"export DLOCK_BACKEND=file://$PWD/rules.yml", 2 * time.Minute, nil},
-		"service down":        {"export DLOCK_BACKEND=file://$PWD/rules.yml", time.Hour, []string{"LockServiceDown", "NoSuccessOnRecord"}},
+		"healthy":                  {job + " true; dlock run nightly false || :", time.Hour, nil},
+		"readers hide it":          {job + " false || :; dlock run -s nightly true; dlock run --also nightly deploy true", time.Hour, []string{"JobFailedOrCrashed", "NoSuccessOnRecord"}},
+		"crashed":                  {job + " -c 'kill -9 $PPID' || :; dlock run nightly true", time.Hour, []string{"JobFailedOrCrashed", "NoSuccessOnRecord"}},
+		"a weekend":                {job + " true", 72 * time.Hour, nil},
+		"missed":                   {job + " true; dlock run --once-per 0.1s other true; while dlock inspect --check; do :; done", time.Hour, []string{"JobMissed"}},
+		"silenced":                 {job + " false || :; dlock silence --for 1d nightly", time.Hour, nil},
+		"another is silenced":      {job + " false || :; dlock run other true; dlock silence --for 1d other", time.Hour, []string{"JobFailedOrCrashed", "NoSuccessOnRecord"}},
+		"paused":                   {job + " true; dlock pause --for 1d nightly", time.Hour, nil},
+		"skipped":                  {job + " true; " + skip + "; dlock resume zz-all", time.Hour, []string{"RunSkippedByPause"}},
+		"skipped, still paused":    {job + " true; " + skip, time.Hour, nil},
+		"skipped, but silenced":    {job + " true; " + skip + "; dlock resume zz-all; dlock silence --for 1d rare", time.Hour, nil},
+		"skipped, but tried again": {job + " true; dlock pause --for 1d --allow-unknown other; ! dlock run -n --once-per day other true; dlock resume other", time.Hour, nil},
+		"pause lingers":            {job + " true; dlock pause --for 30m nightly", time.Hour, []string{"JobHangs"}},
+		"hangs":                    {job + " true; dlock acquire --ttl 1d nightly", time.Hour, []string{"JobHangs"}},
+		"short outage":             {"export DLOCK_BACKEND=file://$PWD/rules.yml", 2 * time.Minute, nil},
+		"service down":             {"export DLOCK_BACKEND=file://$PWD/rules.yml", time.Hour, []string{"LockServiceDown", "NoSuccessOnRecord"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -67,7 +72,7 @@ func ruleTest(t *testing.T, metrics string, began time.Time, after time.Duration
 		if err != nil {
 			t.Fatal(err)
 		}
-		if strings.Contains(m[1], "_start_seconds") || strings.Contains(m[1], "_until_seconds") {
+		if regexp.MustCompile(`_(start|until|due)_seconds`).MatchString(m[1]) {
 			value -= float64(began.Unix())
 		}
 		if strings.HasPrefix(m[1], "dlock_lock_age_seconds") {

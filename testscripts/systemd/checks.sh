@@ -22,6 +22,25 @@ timer_job_runs_once() {
 	await in_journal nightly backup
 }
 
+failed_run_is_repeated() {
+	echo 'echo "backup in $STAGE" >>/jobs/log; test -e /jobs/fixed' | program backup
+	mkdir $units/nightly.service.d
+	printf '[Service]\nUser=www-data\nEnvironment=STAGE=production\n' >$units/nightly.service.d/user.conf
+	systemctl daemon-reload
+	not systemctl start nightly
+	systemctl start nightly
+	await in_journal nightly 'nothing was run'
+	logged 'backup in production'
+	sed -n '/^systemctl cat nightly/,/^```/p' /mnt/systemd.md | sed '$d' >/jobs/repeat
+	not sh /jobs/repeat
+	touch /jobs/fixed
+	sh /jobs/repeat
+	sh /jobs/repeat
+	logged 'backup in production' 3
+	is nightly-again User www-data
+	dlock inspect --check nightly
+}
+
 rebuilt_host_runs_nothing() {
 	rm /etc/dlock/backend
 	endless "$2"
@@ -268,6 +287,7 @@ case $BOOT in
 1)
 	check units_are_valid
 	fresh timer_job_runs_once
+	fresh failed_run_is_repeated
 	fresh rebuilt_host_runs_nothing nightly backup
 	fresh rebuilt_host_runs_nothing scheduler work
 	fresh stop_leaves_time_to_clean_up

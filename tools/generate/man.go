@@ -12,6 +12,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/cobra/doc"
 	"github.com/spf13/pflag"
+
+	"github.com/dlock/dlock/cmd"
 )
 
 // sections contains additional sections of some pages, in Markdown: NAME.md. NAME.flags.md explains rare flags, for the
@@ -44,6 +46,8 @@ func page(c *cobra.Command) ([]byte, error) {
 	c.DisableAutoGenTag = true
 	c.LocalFlags().VisitAll(describeValue)
 	c.InheritedFlags().VisitAll(describeValue)
+	c.InheritedFlags().VisitAll(func(f *pflag.Flag) { f.Hidden = cmd.Refuses(c, f.Name) })
+	defer c.InheritedFlags().VisitAll(func(f *pflag.Flag) { f.Hidden = false }) // all commands share them
 	var b bytes.Buffer
 	err := doc.GenMan(c, &doc.GenManHeader{Date: &time.Time{}, Source: "dlock", Manual: "dlock manual"}, &b)
 	page := strings.NewReplacer(`"Jan 0001"`, `""`, "…", "...", "[=false]", "").Replace(b.String())

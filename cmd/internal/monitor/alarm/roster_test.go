@@ -26,9 +26,9 @@ func TestLossOfDataIsToldOnce(t *testing.T) {
 		f.refuses = func() bool { return false }
 		f.pass(3*pause, nil)
 		summary, message := f.summary, f.want(lostData+"now watching 1 job, 1 new alarm")
-		contains(t, message, "\npayroll: failed", "yourself: invoices\n", "unwatched: invoices, ", "hint: ")
+		contains(t, message, "\npayroll: failed", "yourself: invoices\n", "in this period: invoices a-job-", "hint: ")
 		var unnamed int
-		_, count, _ := strings.Cut(message[strings.LastIndex(message, "a-job-"):], ", ")
+		_, count, _ := strings.Cut(message[strings.LastIndex(message, "a-job-"):], "(")
 		if _, err := fmt.Sscanf(count, "%d not named", &unnamed); err != nil || strings.Count(message, "a-job-")+unnamed < 500 {
 			t.Errorf("the message doesn't count all jobs: %v\n%s", err, message)
 		}
@@ -110,7 +110,7 @@ func TestAlarmIsLostAlthoughItsJobHasRunAgain(t *testing.T) {
 		f.jobs.locks, f.shared.text = nil, nil
 		f.run("invoices", "0 0 1 * *", 0)
 		f.round()
-		contains(t, f.want(lostData+"now watching 1 job"), "yourself: invoices\n", "unwatched: healthy\n")
+		contains(t, f.want(lostData+"now watching 1 job"), "yourself: invoices\n", "in this period: healthy\n")
 	})
 }
 

@@ -49,6 +49,14 @@ func (l Linter) inherited(name string) (string, bool) {
 	return value, set
 }
 
+// inheritedBy is inherited for the line of a job.
+func (l Linter) inheritedBy(j job) Variables {
+	if j.skipsPAM {
+		return func(string) (string, bool) { return "", false }
+	}
+	return l.inherited
+}
+
 // mayReadProfile reports whether the line's shell may first run a file, which could set any variable.
 func (c *checker) mayReadProfile(l line) bool {
 	shell := path.Base(cmp.Or(l.variables["SHELL"], "sh"))

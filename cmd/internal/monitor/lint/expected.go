@@ -27,7 +27,7 @@ func (c *checker) expect(l line, j job, v Variables) {
 	if !knownName || !j.hasSchedules() || j.LateUnknown {
 		return
 	}
-	watch := c.Watches(j.Run, v, c.inherited)
+	watch := c.Watches(j.Run, v, c.inheritedBy(j))
 	if watch.Certain {
 		c.Schedules[j.Name] = append(c.Schedules[j.Name], Schedule{j.user, j.Period})
 	}

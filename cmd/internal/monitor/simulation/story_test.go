@@ -15,14 +15,19 @@ import (
 // To repeat one story: go test -run 'TestStories/edits/^17$', with DLOCK_FULL=1 for a high number.
 func TestStories(t *testing.T) {
 	for name, actions := range map[string][]action{
-		"edits":   {try, try, edit, edit, edit, stop},
-		"faults":  {try, edit, breakJob, breakJob, stop},
-		"on call": {edit, breakJob, stop, pause, pause, silence, silence},
+		"edits":       {try, try, edit, edit, edit, stop},
+		"faults":      {try, edit, breakJob, breakJob, stop},
+		"on call":     {edit, breakJob, stop, pause, pause, silence, silence},
+		"maintenance": {breakJob, pause, pause, pauseAll, pauseAll, silence, deafen},
 	} {
 		t.Run(name, func(t *testing.T) {
 			for seed := range stories() {
 				t.Run(fmt.Sprint(seed), func(t *testing.T) {
-					virtualtime.Test(t, func(t *testing.T) { newStory(t, uint64(seed)).play(actions) })
+					virtualtime.Test(t, func(t *testing.T) {
+						s := newStory(t, uint64(seed))
+						s.sharesLock = name == "maintenance"
+						s.play(actions)
+					})
 				})
 			}
 		})
@@ -34,7 +39,7 @@ func stories() int {
 	if integration.Full() {
 		return 300
 	}
-	return integration.Rounds(32)
+	return integration.Rounds(24)
 }
 
 // story is a daily and a frequent job, and what people do to them.
@@ -137,7 +142,9 @@ func (s *story) nextBeat() {
 	s.checks++
 	s.check(s.hosts[s.checks%len(s.hosts)])
 	for _, j := range s.jobs() {
-		j.judge()
+		if !s.isDeaf {
+			j.judge()
+		}
 	}
 }
 
@@ -229,18 +236,35 @@ func stop(s *story) {
 	})
 }
 
-// pause lets half of its pauses run out, and resumes the others.
-func pause(s *story) {
-	j, d := s.anyJob(), s.between(time.Hour, 22*time.Hour)
-	s.note("%s is paused for %v", j.name, d)
-	s.pause(j.name, d)
+func pause(s *story) { s.pauseAWhile(s.anyJob().name) }
+
+func pauseAll(s *story) { s.pauseAWhile(allJobs) }
+
+// pauseAWhile lets half of its pauses run out, and resumes the others.
+func (s *story) pauseAWhile(name string) {
+	d := s.between(time.Hour, 22*time.Hour)
+	s.note("%s is paused for %v", name, d)
+	s.pause(name, d)
 	if s.random.IntN(2) == 0 {
 		s.after(d+beat, func() {})
 		return
 	}
 	s.after(s.between(beat, d), func() {
-		s.note("%s is resumed", j.name)
-		s.resume(j.name)
+		s.note("%s is resumed", name)
+		s.resume(name)
+	})
+}
+
+// deafen lets all deliveries fail for some hours.
+func deafen(s *story) {
+	if s.isDeaf {
+		return
+	}
+	s.note("the receiver is down")
+	s.isDeaf = true
+	s.after(s.between(time.Hour, 12*time.Hour), func() {
+		s.note("the receiver is back")
+		s.isDeaf = false
 	})
 }
 

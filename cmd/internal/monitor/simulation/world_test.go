@@ -24,17 +24,20 @@ const (
 	day        = 24 * time.Hour
 	beat       = 5 * time.Minute  // all schedules are multiples of it
 	checkPause = 15 * time.Minute // between two checks. The hosts take turns, since checks take most of a story's time
+	allJobs    = "zz-all"
 	maxLate    = 10 * time.Minute // the default of --max-late
 )
 
 // world is the hosts, their lock service and the receiver of their alarms.
 type world struct {
-	t       *testing.T
-	server  *memorytest.Server
-	service *engine.Service
-	hosts   []*host
-	receive func(message string)
-	log     []string // what has happened, for a test that fails
+	t          *testing.T
+	server     *memorytest.Server
+	service    *engine.Service
+	hosts      []*host
+	receive    func(message string)
+	isDeaf     bool     // the receiver is down
+	sharesLock bool     // each job has --also-shared with allJobs
+	log        []string // what has happened, for a test that fails
 }
 
 type host struct {
@@ -88,8 +91,13 @@ const (
 func (w *world) start(h *host, name string, exitCode int) outcome {
 	ctx := w.t.Context()
 	who := backend.Owner{Kind: backend.Run, User: "app", Host: h.name, BootID: h.name, PID: 1}
+	requests := []backend.Request{{Name: name, Mode: backend.Mode{Kind: backend.Exclusive}, TTL: engine.DefaultTTL, NoWait: true, Owner: who}}
+	if w.sharesLock {
+		requests = append(requests, requests[0])
+		requests[1].Name, requests[1].Mode.Kind = allJobs, backend.Shared
+	}
 	asked := w.service.Ask(engine.Plan{
-		Requests: []backend.Request{{Name: name, Mode: backend.Mode{Kind: backend.Exclusive}, TTL: engine.DefaultTTL, NoWait: true, Owner: who}},
+		Requests: requests,
 		Command:  []string{name}, Schedule: schedule.Options{Period: h.crontab[name]},
 	})
 	taken, err := asked.Take(ctx)
@@ -105,6 +113,7 @@ func (w *world) start(h *host, name string, exitCode int) outcome {
 		return paused
 	}
 	lock := taken[0]
+	defer engine.Undo(taken[1:])
 	skip, err := lock.Schedule.Claim(ctx, lock.Grant().Last)
 	w.must(err)
 	if skip != nil {
@@ -154,17 +163,25 @@ func (w *world) check(h *host) {
 	for name, period := range h.crontab {
 		look.Linted.Schedules[name] = []schedule.Line{{Crontab: schedule.Crontab{Host: h.name, User: "app"}, Period: period}}
 	}
-	w.must(alarm.Check{
+	err := alarm.Check{
 		Service: "memory://", Host: alarm.Host{Name: h.name}, Suggest: suggest, Hide: func(line string) string { return line },
 		Shared: w.service.AlarmStore("receiver"), Local: []alarm.Store{h.disk.AlarmStore("receiver")},
 		Marks: w.service.AlarmStore("receiver"), Roster: h.disk.AlarmStore("roster"),
 		Look: func(context.Context, error) verdict.Checked { return look.Check(look.Again()) },
 		Deliver: func(_ context.Context, message, _ string) error {
+			if w.isDeaf {
+				return errDeaf
+			}
 			w.receive(message)
 			return nil
 		},
-	}.Run(ctx))
+	}.Run(ctx)
+	if !errors.Is(err, errDeaf) {
+		w.must(err)
+	}
 }
+
+var errDeaf = errors.New("the receiver is down")
 
 func suggest(subcommand string, args ...string) string {
 	return strings.Join(append([]string{"dlock", subcommand}, args...), " ")

@@ -1,0 +1,69 @@
+package schedule
+
+import (
+	"testing"
+	"time"
+
+	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/internal/calendar"
+)
+
+func (p *pausedJob) owed(now time.Time) *Owed {
+	text, _ := p.rec.encode()
+	s := backend.Status{Name: "j", Period: &backend.PeriodRecord{Text: text, Now: now}}
+	jobs, _ := Jobs(s)
+	return OwedBy(s, jobs[0], nil)
+}
+
+func TestWhichRunIsOwed(t *testing.T) {
+	midnight := time.Date(2027, 1, 5, 0, 0, 0, 0, time.UTC)
+	fails := func(p *pausedJob, now time.Time) {
+		p.runs(now)
+		p.rec.Starts[0].Result.ExitCode = 1
+	}
+	stops := func(*pausedJob, time.Time) {}
+	for _, c := range []struct {
+		cron     string
+		gap      time.Duration
+		second   func(*pausedJob, time.Time) // what happens at midnight, one gap after a success
+		lookAt   time.Duration
+		want     Reason // empty if nobody has to repeat a run
+		forLater time.Duration
+	}{
+		{"@daily", day, (*pausedJob).runs, time.Hour, "", 0},
+		{"@daily", day, stops, 5 * time.Minute, "", 0},
+		{"@daily", day, stops, time.Hour, OwedMissed, 0},
+		{"@daily", day, stops, 3*day + time.Hour, OwedMissed, 3 * day},
+		{"@daily", day, fails, day - time.Minute, OwedFailed, 0},
+		{"@daily", day, (*pausedJob).skips, time.Hour, OwedSkipped, 0},
+		{"@hourly", time.Hour, (*pausedJob).skips, 30 * time.Minute, OwedSkipped, 0},
+		{"*/30 * * * *", 30 * time.Minute, (*pausedJob).skips, time.Minute, "", 0},
+		{"*/30 * * * *", 30 * time.Minute, fails, time.Minute, "", 0},
+		{"*/30 * * * *", 30 * time.Minute, stops, day + time.Minute, OwedMissed, day},
+	} {
+		period, _ := calendar.Cron(c.cron, time.UTC, 10*time.Minute)
+		p := &pausedJob{t: t, period: period}
+		p.runs(midnight.Add(-c.gap))
+		c.second(p, midnight)
+		o := p.owed(midnight.Add(c.lookAt))
+		if o.NeedsRepeat() != (c.want != "") || (c.want != "" && (o.Why != c.want || !o.For.Equal(midnight.Add(c.forLater)))) {
+			t.Errorf("%s after %v: got %+v, want %q", c.cron, c.lookAt, o, c.want)
+		}
+	}
+}
+
+func TestRerunEndsTheAlarmButKeepsTheGap(t *testing.T) {
+	monday := time.Date(2027, 1, 4, 0, 0, 0, 0, time.UTC)
+	period, _ := calendar.Cron("@daily", time.UTC, 10*time.Minute)
+	for _, isRerun := range []bool{false, true} {
+		p, late := &pausedJob{t: t, period: period}, monday.Add(3*day+time.Hour)
+		p.runs(monday)
+		r := p.ask(late)
+		r.rerun = isRerun
+		starts, _, _ := decide(p.rec.Starts, nil, r)
+		p.rec.begin(r, starts)
+		if h := p.health(late.Add(time.Minute)); h.Missed == isRerun || h.Events[1].Kind != Missed {
+			t.Errorf("after a rerun (%t): %+v", isRerun, h)
+		}
+	}
+}
