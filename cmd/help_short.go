@@ -17,7 +17,7 @@ var commonFlags = map[string]string{
 	"acquire": "pid no-wait wait reason backend ttl shared slots token-file",
 	"renew":   "json backend ttl token-file",
 	"release": "force yes wait backend token-file",
-	"inspect": "check notify lint watch json format backend path",
+	"inspect": "check owed notify notify-file lint watch json backend",
 	"forget":  "older-than dry-run backend",
 	"doctor":  "strict json backend outage ttl",
 	"flock":   "nonblock wait conflict-exit-code command close shared unlock",
@@ -31,7 +31,8 @@ var rareCommands = []string{"bench", "completion", "flock", "version"}
 func printShortHelp(out io.Writer, c *cobra.Command) {
 	form, _, _ := strings.Cut(c.UseLine(), "\n")
 	if c.HasAvailableSubCommands() {
-		fmt.Fprintf(out, "%s\n\nUsage: %s\n\n%s", purpose, form, commandList(c, rareCommands...))
+		fmt.Fprintf(out, "%s\n\nUsage: %s\n", purpose, form)
+		printCommands(out, c, rareCommands)
 		fmt.Fprintf(out, "Also: %s\n", strings.Join(rareCommands, ", "))
 		fmt.Fprintln(out, "\nFor more, see dlock SUBCOMMAND -h, dlock --help or man dlock")
 		return

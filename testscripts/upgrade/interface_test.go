@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/dlock/dlock/cmd"
@@ -77,8 +78,8 @@ func (n names) addFlag(command, short, long string, takesValue bool) {
 
 // addHelp adds the flags that the help of a release lists.
 func (n names) addHelp(h host) {
-	_, commands, _ := strings.Cut(h.want(0, "--help"), "Commands:\n")
-	commands, _, _ = strings.Cut(commands, "\n\n")
+	commands := h.want(0, cobra.ShellCompNoDescRequestCmd, "")
+	commands, _, _ = strings.Cut(commands, "\n:") // a directive for the shell follows
 	flag := regexp.MustCompile(`(?m)^  (?:-(\w), | {4})--([\w-]+)( \S+)?  `)
 	for line := range strings.Lines(commands) {
 		if command := strings.Fields(line)[0]; command != "help" {

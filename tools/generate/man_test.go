@@ -39,7 +39,7 @@ func TestPagesExplainCommandsCronAndRareFlags(t *testing.T) {
 	}
 	const aboutReplace = "the one that asked last wins"
 	for name, phrases := range map[string][]string{
-		"man/dlock.1":           {"crontab", "Remove unused locks"},
+		"man/dlock.1":           {"crontab", "Remove retired jobs and unused locks"},
 		"man/dlock-run.1":       {"crontab", aboutReplace},
 		referenceDir + "run.md": {aboutReplace},
 	} {
