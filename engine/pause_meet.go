@@ -3,6 +3,7 @@ package engine
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 
 	"github.com/dlock/dlock/backend"
 	"github.com/dlock/dlock/engine/acquire"
@@ -11,17 +12,25 @@ import (
 
 // This file has what the start of a periodic job does when it meets a pause.
 
-// meetPause excuses a start that begins to wait for a pause. Unless its flags say who waits, a spare start gives up, so that
-// the starts don't pile up. Their number in the queue wouldn't tell, since those of other jobs may wait for the same lock.
-func (a *Acquisition) meetPause(ctx context.Context, req backend.Request, wait backend.Wait) error {
-	obstacle, holders := a.obstacle(ctx, req, wait.Holders)
-	hasLimit := a.plan.Waiting.Wait > 0 || a.plan.Waiting.MaxWaiters > 0 || a.plan.Requests[0].Owner.Ordered
-	isFirst := wait.Ahead == 0 && obstacle.Name == req.Name
-	if schedule.HasPause(holders) && !hasLimit && !isFirst && a.jobs[0].IsSpare(ctx) {
-		return &backend.BusyError{Holders: wait.Holders, Ahead: wait.Ahead}
+// meetPause returns the acquire.Options.OnWait of a periodic start, which excuses it if it waits for a pause. Unless its flags say
+// who waits, a spare start gives up, so that the starts don't pile up.
+func (a *Acquisition) meetPause() func(context.Context, backend.Request, backend.Wait) error {
+	var hasStayed atomic.Bool // then later starts may have left the work to this one
+	self := a.plan.Requests[0].Owner
+	hasLimit := a.plan.Waiting.Wait > 0 || a.plan.Waiting.MaxWaiters > 0 || self.Ordered
+	return func(ctx context.Context, req backend.Request, wait backend.Wait) error {
+		obstacle, holders := a.obstacle(ctx, req, wait.Holders)
+		isFirst := wait.Ahead == 0 && obstacle.Name == req.Name
+		mayLeave := !hasLimit && !isFirst && !hasStayed.Load()
+		if mayLeave && schedule.HasPause(holders) && a.jobs[0].IsSpare(ctx, acquire.Others(ctx, a.service.b, req)) {
+			return &backend.BusyError{Holders: wait.Holders, Ahead: wait.Ahead}
+		}
+		if schedule.MayBePaused(holders) {
+			hasStayed.Store(true)
+			a.jobs[0].WaitsFor(context.Background(), self, obstacle.Name, holders)
+		}
+		return nil
 	}
-	a.jobs[0].WaitsFor(context.Background(), obstacle.Name, holders)
-	return nil
 }
 
 // obstacle returns the request for the lock that keeps a waiting start out, and its holders. An earlier start may hold the job's

@@ -47,6 +47,7 @@ type pausedLock struct {
 type ConfirmedPause struct {
 	*schedule.Pause // nil if the lock may not be paused
 	At              time.Time
+	IsInDoubt       bool // it was long ago, and the service no longer answers
 }
 
 // IsOver reports whether the lock can no longer be relied on.
@@ -228,7 +229,7 @@ func (p *Pausing) take(ctx context.Context, l *pausedLock, r PauseRequest) error
 	if err != nil {
 		return &PauseError{l.Name, err}
 	}
-	l.confirmed = ConfirmedPause{pause, time.Now()}
+	l.confirmed = ConfirmedPause{Pause: pause, At: time.Now()}
 	if isLongEnough {
 		l.confirmed.At = l.seenAt
 	}
@@ -240,17 +241,25 @@ func (p *Pausing) take(ctx context.Context, l *pausedLock, r PauseRequest) error
 // at those from before, since somebody may have resumed them.
 func (p *Pausing) Confirmed(ctx context.Context) (pauses []ConfirmedPause) {
 	stale := slices.DeleteFunc(slices.Clone(p.locks), func(l *pausedLock) bool { return l.confirmed.Pause == nil || p.isDone(l) })
-	var states map[string]backend.Status
 	if len(stale) > 0 {
 		ctx, cancel := retry.WithTimeout(ctx, retry.ShortTimeout)
 		defer cancel()
+		seenAt := time.Now()
 		list, _ := p.service.InspectOnce(batch.With(ctx), namesOf(stale)...)
-		states = byName(list)
+		states := byName(list)
+		for _, l := range stale {
+			st, found := states[l.Name]
+			switch pause := schedule.PauseOf(st); {
+			case !found || st.Err != nil:
+				l.confirmed.IsInDoubt = true
+			case !pause.IsSettled():
+				l.confirmed = ConfirmedPause{}
+			case pause.Token != l.confirmed.Token:
+				l.confirmed = ConfirmedPause{Pause: pause, At: seenAt}
+			}
+		}
 	}
 	for _, l := range p.locks {
-		if st, found := states[l.Name]; found && st.Err == nil && !schedule.HasPause(st.Holders) {
-			l.confirmed = ConfirmedPause{}
-		}
 		pauses = append(pauses, l.confirmed)
 	}
 	return pauses

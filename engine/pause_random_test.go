@@ -165,7 +165,7 @@ func (o *operator) pauseMore() {
 	pausing := o.service.Pausing(states, PauseRequest{For: 24 * time.Hour, By: o.owner(backend.Detached), OnStalemate: func(found Stalemate) {
 		isReal := false
 		o.locked(func() {
-			isReal = o.isNesting && found.Paused == "db"
+			isReal = o.isNesting && found.Paused[0].Name == "db"
 			if isReal && isDBIdle && o.dbUses == dbUses && o.nightly == nightly {
 				o.t.Errorf("the pause of %v took the idle db from a job that was already running", o.claims)
 			}

@@ -3,6 +3,7 @@ package engine
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -16,11 +17,11 @@ import (
 // Stalemate is a job that a pause is waiting for, and that may itself be waiting for a paused lock, as in a nested run. Only a
 // person can end that, because someone may already rely on the paused lock.
 type Stalemate struct {
-	Awaited   string // the job's lock
-	Paused    string
-	IsListed  bool           // the paused lock is one of this pause's own
-	Waiter    *backend.Owner // waits for it. It's nil if the service lists no waiters
-	IsCertain bool           // that waiter is part of the job
+	Awaited   string           // the job's lock
+	Paused    []backend.Status // the lock that Waiter waits for, or else all that the job may need
+	IsListed  bool             // those locks are this pause's own
+	Waiter    *backend.Owner   // nil if the service lists no waiters
+	IsCertain bool             // the job can't end before that waiter
 }
 
 // The pause between two looks doubles.
@@ -29,67 +30,154 @@ const (
 	stalemateLookAtMost = time.Minute
 )
 
-// mostGuesses is how many stalemates one wait reports for which nothing points to the job's host.
+// guessAfter is how long a pause waits before it mentions someone else's pause without proof. Most jobs end by then, and a tired
+// reader would follow the hint.
+const guessAfter = time.Minute
+
+// mostGuesses is how many waiters one wait reports that may have nothing to do with the job.
 const mostGuesses = 3
 
-// watchStalemates reports each pause once, until ctx ends. listed are the locks of this dlock pause.
+// stalemateWatch is what one wait for a job has reported.
+type stalemateWatch struct {
+	awaited string
+	listed  []string // the locks of this dlock pause
+	began   time.Time
+	report  func(Stalemate)
+
+	told    map[string]bool // whether that was certain, by the token of the pause
+	guesses int
+}
+
+// watchStalemates reports each pause once, and again if a guess becomes certain. It returns when ctx ends.
 func (s *Service) watchStalemates(ctx context.Context, awaited string, listed []string, report func(Stalemate)) {
-	began, told, guesses := time.Now(), map[string]bool{}, 0
+	w := &stalemateWatch{awaited: awaited, listed: listed, began: time.Now(), report: report, told: map[string]bool{}}
 	for pause := stalemateLookPause; retry.Sleep(ctx, pause) == nil; pause = min(2*pause, stalemateLookAtMost) {
-		locks, _ := s.InspectOnce(ctx, listed...)                       // after an error, the next look decides
-		if limits := s.Limits(); !limits.Metered && !limits.Unordered { // an earlier pause may have the lock
+		list, _ := s.InspectOnce(ctx, listed...) // after an error, the next look decides
+		if !s.Limits().Metered {                 // an earlier pause may have the lock
 			all, _ := s.InspectOnce(ctx)
-			locks = append(all, locks...)
+			list = append(all, list...)
 		}
-		for _, found := range s.suspectsIn(byName(locks), awaited, time.Since(began)) {
-			isGuess := found.relation < sameHost
-			if told[found.token] || (isGuess && guesses == mostGuesses) || ctx.Err() != nil {
-				continue
-			}
-			if isGuess {
-				guesses++
-			}
-			told[found.token] = true
-			found.IsListed = slices.Contains(listed, found.Paused)
-			report(found.Stalemate)
+		locks := byName(list)
+		switch holders := locks[awaited].Holders; {
+		case ctx.Err() != nil, len(holders) == 0, schedule.HasPause(holders):
+		case s.Limits().Unordered:
+			w.reportPauses(locks)
+		default:
+			w.reportWaiters(locks)
 		}
 	}
 }
 
-// suspect is a Stalemate with its evidence.
+// mayGuess reports whether the wait has been long enough to mention a paused lock without proof.
+func (w *stalemateWatch) mayGuess(name string) bool {
+	if slices.Contains(w.listed, name) {
+		return time.Since(w.began) > acquire.GivesWayWithin
+	}
+	return time.Since(w.began) >= guessAfter
+}
+
+// reportPauses names the paused locks together, on a service that can't say which of them anybody waits for.
+func (w *stalemateWatch) reportPauses(locks map[string]backend.Status) {
+	found := Stalemate{Awaited: w.awaited, IsListed: true}
+	for _, name := range slices.Sorted(maps.Keys(locks)) {
+		pause := schedule.PauseOf(locks[name])
+		if pause == nil || !w.mayGuess(name) {
+			continue
+		}
+		if _, isTold := w.told[pause.Token]; !isTold {
+			w.told[pause.Token] = false
+			found.Paused = append(found.Paused, locks[name])
+			found.IsListed = found.IsListed && slices.Contains(w.listed, name)
+		}
+	}
+	if len(found.Paused) > 0 {
+		w.report(found)
+	}
+}
+
+// reportWaiters names the runs that wait for a paused lock, and may keep the job from ending.
+func (w *stalemateWatch) reportWaiters(locks map[string]backend.Status) {
+	for _, found := range w.suspectsIn(locks) {
+		token := schedule.PauseOf(found.lock).Token
+		isCertain := found.relation >= sameProcess
+		wasCertain, isTold := w.told[token]
+		if wasCertain || (!isCertain && (isTold || w.guesses == mostGuesses)) {
+			continue
+		}
+		if !isCertain {
+			w.guesses++
+		}
+		w.told[token] = isCertain
+		w.report(Stalemate{
+			Awaited: w.awaited, Paused: []backend.Status{found.lock}, IsListed: slices.Contains(w.listed, found.lock.Name),
+			Waiter: &found.waiter, IsCertain: isCertain,
+		})
+	}
+}
+
+// suspect is a waiter for a paused lock.
 type suspect struct {
-	Stalemate
+	lock     backend.Status
+	waiter   backend.Owner
 	relation relation
-	token    string // of the pause
 }
 
 // suspectsIn returns the closest ones first. A certain one leaves no room for others.
-func (s *Service) suspectsIn(locks map[string]backend.Status, awaited string, waited time.Duration) (suspects []suspect) {
-	holders := locks[awaited].Holders
-	if len(holders) == 0 || schedule.HasPause(holders) {
-		return nil
-	}
-	for name, lock := range locks {
-		pause := schedule.PauseOf(lock)
-		if pause == nil {
+func (w *stalemateWatch) suspectsIn(locks map[string]backend.Status) (suspects []suspect) {
+	blockers := blockersOf(w.awaited, locks)
+	for _, lock := range locks {
+		if !schedule.HasPause(lock.Holders) {
 			continue
 		}
-		if s.Limits().Unordered {
-			suspects = append(suspects, suspect{Stalemate{Awaited: awaited, Paused: name}, otherHost, pause.Token})
-		}
-		for _, w := range lock.Waiters {
-			r := closestRelation(w, holders)
-			suspects = append(suspects, suspect{Stalemate{Awaited: awaited, Paused: name, Waiter: &w.Owner, IsCertain: r >= sameProcess}, r, pause.Token})
+		for _, waiter := range lock.Waiters {
+			r := closestRelation(waiter, blockers)
+			if r < sameProcess {
+				r = closestRelation(waiter, locks[w.awaited].Holders)
+			}
+			if w.counts(r, lock.Name) {
+				suspects = append(suspects, suspect{lock, waiter.Owner, r})
+			}
 		}
 	}
-	suspects = slices.DeleteFunc(suspects, func(c suspect) bool { return !c.relation.countsAfter(waited) })
 	slices.SortFunc(suspects, func(a, b suspect) int {
-		return cmp.Or(cmp.Compare(b.relation, a.relation), cmp.Compare(a.Paused, b.Paused))
+		return cmp.Or(cmp.Compare(b.relation, a.relation), cmp.Compare(a.lock.Name, b.lock.Name))
 	})
-	if len(suspects) > 0 && suspects[0].IsCertain {
-		return slices.DeleteFunc(suspects, func(c suspect) bool { return !c.IsCertain })
+	if len(suspects) > 0 && suspects[0].relation >= sameProcess {
+		return slices.DeleteFunc(suspects, func(c suspect) bool { return c.relation < sameProcess })
 	}
 	return suspects
+}
+
+// blockersOf returns the holders of a lock, those of the locks that they or their nested runs wait for, and so on.
+func blockersOf(name string, locks map[string]backend.Status) []backend.Holder {
+	blockers := slices.Clone(locks[name].Holders)
+	isBlocker := func(w backend.Waiter) bool { return closestRelation(w, blockers) >= sameProcess }
+	seen := map[string]bool{name: true}
+	for known := 0; known < len(blockers); {
+		known = len(blockers)
+		for other, lock := range locks {
+			if !seen[other] && slices.ContainsFunc(lock.Waiters, isBlocker) {
+				seen[other] = true
+				blockers = append(blockers, lock.Holders...)
+			}
+		}
+	}
+	return blockers
+}
+
+// counts reports whether the wait has been long enough to mention such a waiter for the named lock.
+func (w *stalemateWatch) counts(r relation, name string) bool {
+	switch r {
+	case unrelated:
+		return false
+	case outside: // the job may still have started it through a daemon
+		return time.Since(w.began) >= guessAfter
+	case otherHost, sameHost:
+		return w.mayGuess(name)
+	case sameProcess:
+		return time.Since(w.began) > acquire.GivesWayWithin
+	}
+	return true
 }
 
 // relation is what a waiter may have to do with a holder. A higher one is closer.
@@ -103,19 +191,6 @@ const (
 	sameProcess                 // a start that hasn't given way yet
 	descendant
 )
-
-// countsAfter reports whether a pause has waited long enough to mention such a waiter.
-func (r relation) countsAfter(waited time.Duration) bool {
-	switch r {
-	case unrelated:
-		return false
-	case outside: // the job may still have started it through a daemon
-		return waited >= time.Minute
-	case descendant:
-		return true
-	}
-	return waited > acquire.GivesWayWithin
-}
 
 func closestRelation(w backend.Waiter, holders []backend.Holder) (closest relation) {
 	for _, h := range holders {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dlock/dlock/backend"
+	"github.com/dlock/dlock/engine/owner"
 	"github.com/dlock/dlock/engine/schedule"
 )
 
@@ -20,11 +21,12 @@ type pausedError struct{ waiter *waiter }
 
 func (*pausedError) Error() string { return "the lock is paused" }
 
-// leaveAtPause keeps looking, since a pause may be ahead in the queue.
+// leaveAtPause also leaves behind a pause that is still in the queue, since the job that it waits for may need one of the locks.
 func (w *waiter) leaveAtPause(ctx context.Context, look looker, earlier []*waiter, leave func(error)) {
 	givesWay := func(holder *waiter) bool { return holder.givesWay(ctx) }
 	for v := range look.repeat(ctx, 250*time.Millisecond, GivesWayWithin) {
-		if schedule.HasPause(v.holders) && slices.ContainsFunc(earlier, givesWay) {
+		isPaused := schedule.HasPause(v.holders) || HasQueuedPause(v.ahead())
+		if isPaused && slices.ContainsFunc(earlier, givesWay) {
 			leave(&pausedError{w})
 		}
 	}
@@ -37,5 +39,22 @@ func (w *waiter) givesWay(ctx context.Context) bool {
 		return true
 	}
 	v, _ := newLooker(w.b, w.req)(ctx) // after an error, the next look decides
-	return slices.ContainsFunc(v.waiters, func(other backend.Waiter) bool { return schedule.IsPause(other.Owner) })
+	return HasQueuedPause(v.waiters)
+}
+
+// HasQueuedPause reports whether one of the waiters is a pause.
+func HasQueuedPause(waiters []backend.Waiter) bool {
+	return slices.ContainsFunc(waiters, func(w backend.Waiter) bool { return schedule.IsPause(w.Owner) })
+}
+
+// Others returns who else holds the lock of req or waits for it, unless they're known to be dead. After an error, there's nobody.
+func Others(ctx context.Context, b backend.Backend, req backend.Request) (others []backend.Owner) {
+	v, _ := newLooker(b, req)(ctx)
+	for _, h := range v.holders {
+		others = append(others, h.Owner)
+	}
+	for _, w := range v.waiters {
+		others = append(others, w.Owner)
+	}
+	return slices.DeleteFunc(others, func(o backend.Owner) bool { return owner.SameRun(o, req.Owner) || owner.StateOf(o) == owner.Ended })
 }

@@ -29,7 +29,7 @@ func QueuedPause(s backend.Status) (by backend.Owner, found bool) {
 // than that, so a reader that hangs can't hide all other jobs for good.
 func AnnounceWait(ctx context.Context, b backend.Backend, name string, length time.Duration) error {
 	return changeByHand(ctx, b, name, func(rec *record, now time.Time) (bool, error) {
-		rec.Pausing = max(rec.Pausing, millisOf(now.Add(length)))
+		rec.Pausing = millisOf(now.Add(length)) // even if that is sooner, since an earlier wait may be over
 		return true, nil
 	})
 }
