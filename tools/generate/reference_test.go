@@ -32,8 +32,9 @@ func TestReferenceIsComplete(t *testing.T) {
 		want("scheme", name, page)
 	}
 	variable := `(?:Getenv\("|LookupEnv\("|env\(")([A-Z_0-9]+)"|"((?:DLOCK_|AWS_|PG)[A-Z_0-9]*[A-Z0-9])["=]`
+	withInternals := page + readText(t, "docs/development/internals.md") // it has those that nobody needs to set
 	for name := range inSource(t, variable, "cmd", "internal", "backend", "runner", "lock", "engine", "renew") {
-		want("variable", name, page)
+		want("variable", name, withInternals)
 	}
 	printed, _ := fs.Glob(os.DirFS(top), "cmd/*.go")
 	printed = append(printed, "cmd/internal/bench", "cmd/internal/show", "cmd/internal/job", "cmd/internal/ui", "backend/check.go")
