@@ -19,6 +19,7 @@ import (
 // TestReferenceIsComplete looks in the reference for each flag, scheme, variable and JSON field of the source code.
 func TestReferenceIsComplete(t *testing.T) {
 	page := strings.Join(slices.Collect(maps.Values(readReference(t))), "\n")
+	withInternals := page + readText(t, "docs/development/internals.md") // for hidden flags, and variables that nobody needs to set
 	want := func(kind, name, page string) {
 		if !regexp.MustCompile("[`.]" + regexp.QuoteMeta(name) + "[` .:[]").MatchString(page) {
 			t.Errorf("no page in %s has the %s %s", referenceDir, kind, name)
@@ -26,13 +27,18 @@ func TestReferenceIsComplete(t *testing.T) {
 	}
 	root := cmd.Root()
 	for _, c := range append(root.Commands(), root) {
-		c.LocalFlags().VisitAll(func(f *pflag.Flag) { want("flag", "--"+f.Name, page) })
+		c.LocalFlags().VisitAll(func(f *pflag.Flag) {
+			if f.Hidden {
+				want("flag", "--"+f.Name, withInternals)
+			} else {
+				want("flag", "--"+f.Name, page)
+			}
+		})
 	}
 	for _, name := range services.Names() {
 		want("scheme", name, page)
 	}
 	variable := `(?:Getenv\("|LookupEnv\("|env\(")([A-Z_0-9]+)"|"((?:DLOCK_|AWS_|PG)[A-Z_0-9]*[A-Z0-9])["=]`
-	withInternals := page + readText(t, "docs/development/internals.md") // it has those that nobody needs to set
 	for name := range inSource(t, variable, "cmd", "internal", "backend", "runner", "lock", "engine", "renew") {
 		want("variable", name, withInternals)
 	}
