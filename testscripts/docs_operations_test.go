@@ -102,3 +102,33 @@ func TestInstallPageNamesGoVersion(t *testing.T) {
 		t.Errorf("install.md asks for Go %q, but go.mod for %s", got, want)
 	}
 }
+
+// TestRecipeRecordsARunByHand checks that nobody is told to repeat work that was done during an outage.
+func TestRecipeRecordsARunByHand(t *testing.T) {
+	t.Parallel()
+	dir := emptyDir(t)
+	record := blocksBelow(t, "../docs/operating.md", "When the lock service is down")[0]
+	paste(t, dir, dir, withServices(t, dir, `export DLOCK_BACKEND_FILE=/etc/dlock/backend
+		dlock run --cron '0 2 * * *' invoices -- false || true
+		dlock inspect --owed | grep 'rerun invoices'
+		`+record+`dlock inspect --owed | grep 'no run is owed'
+		dlock run --retry-failed --cron '0 2 * * *' invoices -- false`))
+}
+
+func TestRecipeRetriesUntilASuccess(t *testing.T) {
+	t.Parallel()
+	dir := standInsThatRun(t, `echo try >>tries; [ "$(wc -l <tries)" -gt 1 ]`)
+	start := withServices(t, dir, blocksBelow(t, "../docs/cron-recipes.md", "Retry a job that sometimes fails")[0])
+	paste(t, dir, dir, "set +e\n"+strings.Repeat(start, 3))
+	if got := read(t, filepath.Join(dir, "tries")); got != "try\ntry\n" {
+		t.Errorf("three starts made these tries: %q", got)
+	}
+}
+
+func TestRecipeSendsATestAlarm(t *testing.T) {
+	t.Parallel()
+	dir := emptyDir(t)
+	const check = "dlock inspect --check --notify 'cat >>alarms'"
+	recipe := blocksBelow(t, "../docs/monitoring.md", "Send a test alarm")[0]
+	paste(t, dir, dir, meanwhile(t, recipe, check)+"grep 'demo: failed' alarms; [ $(dlock inspect | grep -c demo) = 0 ]")
+}

@@ -123,7 +123,7 @@ func withColumnsOf(page, got string) string {
 	shown, header := submatches(tableHeader.FindString(page), columnTitle.String()), got[at[0]:at[1]]
 	kept := []string{got[:at[0]]}
 	for row := range strings.Lines(got[at[0]:]) {
-		if isNote := strings.HasPrefix(row, "  "); isNote {
+		if isNote := strings.HasPrefix(row, "  ") || strings.HasSuffix(strings.TrimSpace(row), "."); isNote {
 			kept = append(kept, row)
 			continue
 		}
