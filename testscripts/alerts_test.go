@@ -37,6 +37,7 @@ func TestAlerts(t *testing.T) {
 		"skipped, still paused":    {job + " true; " + skip, time.Hour, nil},
 		"skipped, but silenced":    {job + " true; " + skip + "; dlock resume zz-all; dlock silence --for 1d rare", time.Hour, nil},
 		"skipped, but tried again": {job + " true; dlock pause --for 1d --allow-unknown other; ! dlock run -n --once-per day other true; dlock resume other", time.Hour, nil},
+		"never tried again":        {job + " true; dlock pause --for 1d --allow-unknown other; ! dlock run -n --once-per month other true; dlock resume other", 2 * time.Hour, []string{"RunSkippedByPause"}},
 		"pause lingers":            {job + " true; dlock pause --for 30m nightly", time.Hour, []string{"JobHangs"}},
 		"hangs":                    {job + " true; dlock acquire --ttl 1d nightly", time.Hour, []string{"JobHangs"}},
 		"short outage":             {"export DLOCK_BACKEND=file://$PWD/rules.yml", 2 * time.Minute, nil},

@@ -12,7 +12,7 @@ func (p *pausedJob) owed(now time.Time) *Owed {
 	text, _ := p.rec.encode()
 	s := backend.Status{Name: "j", Period: &backend.PeriodRecord{Text: text, Now: now}}
 	jobs, _ := Jobs(s)
-	return OwedBy(s, jobs[0], nil)
+	return OwedBy(s, jobs[0], Pauses{})
 }
 
 func TestWhichRunIsOwed(t *testing.T) {
@@ -64,6 +64,25 @@ func TestRerunEndsTheAlarmButKeepsTheGap(t *testing.T) {
 		p.rec.begin(r, starts)
 		if h := p.health(late.Add(time.Minute)); h.Missed == isRerun || h.Events[1].Kind != Missed {
 			t.Errorf("after a rerun (%t): %+v", isRerun, h)
+		}
+	}
+}
+
+// A job with --once-per catches up at its next start, so its skip only counts once an hour has passed without one.
+func TestSkipOfARarelyStartedJobCounts(t *testing.T) {
+	first := time.Date(2027, 2, 1, 2, 0, 0, 0, time.UTC)
+	for _, gap := range []time.Duration{time.Minute, 29 * time.Minute, 31 * time.Minute, time.Hour} {
+		period, _ := calendar.Named("month", time.UTC)
+		p, now := &pausedJob{t: t, period: period}, first
+		p.runs(first.AddDate(0, -1, 0))
+		for ; now.Before(first.Add(5 * time.Hour)); now = now.Add(gap) {
+			p.skips(now)
+			if o := p.owed(now.Add(gap)); o.Why != OwedSkipped || o.WasSkipped() {
+				t.Fatalf("started every %v, at %v: %+v", gap, now, o)
+			}
+		}
+		if o := p.owed(now.Add(Soon)); !o.WasSkipped() {
+			t.Errorf("no longer started every %v: %+v", gap, o)
 		}
 	}
 }
