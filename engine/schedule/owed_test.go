@@ -86,3 +86,18 @@ func TestSkipOfARarelyStartedJobCounts(t *testing.T) {
 		}
 	}
 }
+
+// If one pause follows another, the run is held back by the one that the latest start has met.
+func TestSkipNamesTheLatestPause(t *testing.T) {
+	first := time.Date(2027, 2, 1, 2, 0, 0, 0, time.UTC)
+	period, _ := calendar.Named("month", time.UTC)
+	p := &pausedJob{t: t, period: period}
+	p.runs(first.AddDate(0, -1, 0))
+	p.skips(first)
+	if err := p.rec.skipPaused(p.ask(first.Add(day)), "next", "db"); err != nil {
+		t.Fatal(err)
+	}
+	if skipped := p.health(first.Add(2 * day)).Skipped; skipped.BusyLock != "db" {
+		t.Errorf("got %+v", skipped)
+	}
+}
