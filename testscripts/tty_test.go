@@ -247,6 +247,25 @@ func TestTerminalAsksBeforeForce(t *testing.T) {
 	term.await("\r\nlock is free", prompt)
 }
 
+// Two people answer one alarm, and the slower one's rm must not delete what the other has made.
+func TestTerminalRerunLooksAgainAfterItsQuestion(t *testing.T) {
+	term := newTerminal(t)
+	url := "file://" + filepath.Join(term.dir, "locks")
+	table := "DLOCK_BACKEND=" + url + "\nHOME=" + term.dir + "\nPATH=" + binDir + ":/usr/bin:/bin\n" +
+		"@yearly rm -f dump; dlock run --cron @yearly j -- touch dump\n"
+	if err := os.WriteFile(filepath.Join(term.dir, "crontab"), []byte("#!/bin/sh\ncat <<'END'\n"+table+"END\n"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	term.typed("dlock run --cron @yearly j -- false; PATH=$PWD:$PATH dlock rerun j; test -e dump; echo code $?\n")
+	term.await("still needs a run? [y/N] ")
+	other := exec.Command(filepath.Join(binDir, "dlock"), "run", "-b", url, "--retry-failed", "--cron=@yearly", "j", "touch", filepath.Join(term.dir, "dump"))
+	if out, err := other.CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	term.typed("y\n")
+	term.await("nothing to repeat", "code 0", prompt)
+}
+
 func TestTerminalPipeline(t *testing.T) {
 	term := newTerminal(t)
 	term.typed("dlock run j -- sh -c 'echo from the command; read x </dev/tty; echo \"got $x\"' | cat\n")
