@@ -5,6 +5,7 @@ package testscripts
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
@@ -12,8 +13,23 @@ import (
 	"time"
 )
 
-// memoryLimit is what a dlock that waits or holds may have in memory, in KiB.
-const memoryLimit = 20 * 1024
+// A process's resident set has two parts: its own memory, and pages of the binary, which all dlocks share. The page cache
+// decides how many of those are mapped, from 70% to nearly all of them, so each part has its own limit, in KiB.
+const (
+	ownMemoryLimit = 5 * 1024 // leaves room for a machine with many cores
+	binaryLimit    = 25 * 1024
+)
+
+func TestSizeOfTheBinary(t *testing.T) {
+	t.Parallel()
+	info, err := os.Stat(filepath.Join(binDir, "dlock"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if kib := info.Size() / 1024; kib > binaryLimit*raceFactor {
+		t.Errorf("the binary has %d KiB, want at most %d", kib, binaryLimit*raceFactor)
+	}
+}
 
 func TestMemoryOfAWaiterAndAHolder(t *testing.T) {
 	t.Parallel()
@@ -26,10 +42,10 @@ func TestMemoryOfAWaiterAndAHolder(t *testing.T) {
 		waiter.await("its place in the queue", func() bool { return strings.Contains(waiter.said(), "waiting") })
 		time.Sleep(6 * time.Second) // the first renewal needs memory too
 		for what, l := range map[string]*leased{"holder": holder, "waiter": waiter} {
-			kib := memory(t, l.Process.Pid)
+			kib := ownMemory(t, l.Process.Pid)
 			t.Logf("%s: %.1f MiB", what, float64(kib)/1024)
-			if kib > memoryLimit*raceFactor {
-				t.Errorf("the %s has %d KiB in memory, want at most %d", what, kib, memoryLimit*raceFactor)
+			if kib > ownMemoryLimit*raceFactor {
+				t.Errorf("the %s has %d KiB of its own in memory, want at most %d", what, kib, ownMemoryLimit*raceFactor)
 			}
 		}
 		holder.write("go")
@@ -38,16 +54,16 @@ func TestMemoryOfAWaiterAndAHolder(t *testing.T) {
 	})
 }
 
-// memory is the resident set of a process, in KiB.
-func memory(t *testing.T, pid int) int {
+// ownMemory is the part of a process's resident set that no file backs, in KiB.
+func ownMemory(t *testing.T, pid int) int {
 	t.Helper()
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	if err != nil {
 		t.Fatal(err)
 	}
-	m := regexp.MustCompile(`VmRSS:\s*(\d+) kB`).FindSubmatch(text)
+	m := regexp.MustCompile(`RssAnon:\s*(\d+) kB`).FindSubmatch(text)
 	if m == nil {
-		t.Fatalf("no VmRSS in %s", text)
+		t.Fatalf("no RssAnon in %s", text)
 	}
 	n, err := strconv.Atoi(string(m[1]))
 	if err != nil {
